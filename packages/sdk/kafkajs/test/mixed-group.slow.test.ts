@@ -57,6 +57,8 @@ test('a service is rolled from kafkajs and back under either leader, with TLS, S
     await cluster.caughtUp('billing')
   }
 
+  // kafkajs reports a crash if the coordinator is still loading when it joins.
+  await cluster.client.admin.groups.offsets('billing')
   const stopOld = await start('kafkajs')
   await processOrders('kafkajs')
   const stopNew = await start('facade')
