@@ -1,8 +1,8 @@
 import { once } from 'node:events'
-import { request as send } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { type Address, type ByteHandler, MillraceError } from '@millrace/base'
 import type { NodeConnector } from '@millrace/broker'
+import { request as send } from '../http/builtin.ts'
 import { StreamSocket } from '../http/stream-socket.ts'
 
 /** Nodes respond within milliseconds, unless their event loop is blocked. */

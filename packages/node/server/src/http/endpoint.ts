@@ -1,4 +1,4 @@
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import type { Address, ByteStreams, Done, World } from '@millrace/base'
@@ -7,6 +7,7 @@ import { listenerStreams } from '../security/protections.ts'
 import { type HttpCaller, httpProtection, isProbe } from './access.ts'
 import { type HttpResponse, problem } from './routes.ts'
 import { HttpConnections, type HttpLimits } from './connections.ts'
+import { createServer } from './builtin.ts'
 import { StreamServer } from './stream-server.ts'
 import type { StreamSocket } from './stream-socket.ts'
 
