@@ -30,11 +30,12 @@ const EVERY_SUITE: Settings = {
   provide: { depth: Number(process.env['MILLRACE_DEPTH'] ?? 1) },
 }
 
+/** A worker runs many files, so that it loads and compiles each module once. */
+const SHARED_WORKERS: Settings = { isolate: false, setupFiles: ['scripts/tests/setup.ts'] }
+
 const IN_PACKAGES: Settings = {
-  setupFiles: ['scripts/tests/setup.ts'],
+  ...SHARED_WORKERS,
   expect: { poll: { timeout: 240_000 } },
-  // A worker runs many files, so that it loads and compiles each module once.
-  isolate: false,
   execArgv: [
     // Simulations allocate many short-lived objects.
     '--min-semi-space-size=64',
@@ -57,7 +58,11 @@ export const SUITES: Readonly<Record<string, Settings>> = {
     include: ['test-e2e/test/**/*.test.ts'],
     exclude: ['**/node_modules/**', SMOKE, CONNECTORS, CONTAINERS],
   },
-  connectors: { include: [`${PACKAGES}/e2e/**/*.test.ts`, CONNECTORS], expect: { poll: { timeout: 60_000 } } },
+  connectors: {
+    ...SHARED_WORKERS,
+    include: [`${PACKAGES}/e2e/**/*.test.ts`, CONNECTORS],
+    expect: { poll: { timeout: 60_000 } },
+  },
   containers: { include: [CONTAINERS] },
 }
 

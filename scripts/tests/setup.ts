@@ -1,5 +1,6 @@
 // Loaded before each test file.
 import { configureGlobal, readConfigureGlobal } from 'fast-check'
+import { afterAll, vi } from 'vitest'
 import { DEFAULTS } from '../../packages/node/testing/src/arguments.ts'
 
 // Property-based tests use the same random cases in every run, unless MILLRACE_SEED is set.
@@ -8,3 +9,6 @@ configureGlobal({ ...readConfigureGlobal(), seed: Number(process.env['MILLRACE_S
 // Test clusters may start and respond slowly, because the machines that run these tests are busy at times.
 DEFAULTS.timeoutMs = 240_000
 DEFAULTS.readyMs = 240_000
+
+// The worker goes on with another file.
+afterAll(() => void vi.unstubAllEnvs())

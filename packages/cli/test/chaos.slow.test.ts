@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { aclsFor, createTestCluster } from '@millrace/testing'
 import { afterAll, describe, expect, it } from 'vitest'
-import { connectTo, propertiesFile, runProcess } from './command.ts'
+import { runProcess } from './cli-process.ts'
+import { connectTo, propertiesFile } from './command.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'millrace-chaos-test-'))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))

@@ -1,5 +1,4 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { EventEmitter, once } from 'node:events'
 import { createReadStream, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -160,37 +159,6 @@ export function start(args: readonly string[], options: CommandOptions = {}): Co
 /** Runs `millrace` in this process to its end. */
 export function run(args: readonly string[], stdin: Input = input([])): Promise<Ended> {
   return start(args, { stdin }).ended
-}
-
-/** Starts `millrace` as a process; its standard input stays open. For servers, and where the process is the subject of the test. */
-export function startProcess(...args: string[]): ChildProcessWithoutNullStreams {
-  const child = spawn(process.execPath, [MAIN, ...args])
-  child.stdin.on('error', () => undefined)
-  return child
-}
-
-/** Resolves with the output and exit code of a process. */
-export async function ended(child: ChildProcessWithoutNullStreams): Promise<Ended> {
-  const stdout: Buffer[] = []
-  const stderr: Buffer[] = []
-  child.stdout.on('data', (chunk: Buffer) => stdout.push(chunk))
-  child.stderr.on('data', (chunk: Buffer) => stderr.push(chunk))
-  const [code] = (await once(child, 'close')) as [number | null]
-  return { code, stdout: Buffer.concat(stdout).toString(), stderr: Buffer.concat(stderr).toString() }
-}
-
-/** Returns a function that gives the standard output of a process so far. */
-export function watchOutput(child: ChildProcessWithoutNullStreams): () => string {
-  const chunks: Buffer[] = []
-  child.stdout.on('data', (chunk: Buffer) => chunks.push(chunk))
-  return () => Buffer.concat(chunks).toString()
-}
-
-/** Runs `millrace` as a process to its end. */
-export function runProcess(args: readonly string[], stdin = ''): Promise<Ended> {
-  const child = startProcess(...args)
-  child.stdin.end(stdin)
-  return ended(child)
 }
 
 /** The lines of JSON that a command printed. */

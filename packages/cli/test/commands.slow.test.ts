@@ -1,6 +1,7 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { connectTo, ended, input, jsonLines, run, start, startProcess, watchOutput } from './command.ts'
+import { ended, startProcess, watchOutput } from './cli-process.ts'
+import { connectTo, input, jsonLines, run, start } from './command.ts'
 
 let cluster: TestCluster
 let at: string[]

@@ -6,7 +6,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createTestCluster, freePorts, text, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ended, jsonLines, propertiesFile, run, startProcess } from './command.ts'
+import { ended, startProcess } from './cli-process.ts'
+import { jsonLines, propertiesFile, run } from './command.ts'
 import { freePort, ONLY_NODES } from './dev-ports.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'millrace-connector-'))

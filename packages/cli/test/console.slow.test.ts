@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createTestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished } from 'vitest'
-import { connectTo, run, runProcess } from './command.ts'
+import { runProcess } from './cli-process.ts'
+import { connectTo, run } from './command.ts'
 import { Running } from './running-server.ts'
 
 const ANYWHERE = ['--listener', '127.0.0.1:0']

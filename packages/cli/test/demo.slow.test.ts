@@ -1,6 +1,7 @@
 import { createTestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
-import { connectTo, run, runProcess } from './command.ts'
+import { runProcess } from './cli-process.ts'
+import { connectTo, run } from './command.ts'
 
 it('millrace demo runs on a given, secured cluster, and reports what was counted', async () => {
   await using cluster = await createTestCluster({ secured: true })

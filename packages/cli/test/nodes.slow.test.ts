@@ -8,7 +8,8 @@ import { join } from 'node:path'
 import { once } from 'node:events'
 import { freePorts } from '@millrace/testing'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { ended, MAIN, run, runProcess, startProcess } from './command.ts'
+import { ended, CLI, runProcess, startProcess } from './cli-process.ts'
+import { run } from './command.ts'
 import { isFree } from '../../node/testing/src/ports.ts'
 import { untilNodesEnded } from '../src/dev/node-files.ts'
 import { freePort, ONLY_NODES } from './dev-ports.ts'
@@ -81,7 +82,7 @@ describe('millrace dev', () => {
       const args = `dev --json -n ${nodes} -p ${port} --registry-port ${registryPort} --console-port ${consolePort} --host 0.0.0.0 --advertise localhost:${further} --topic a --topic b`
       const env = { ...process.env, KAFKA_NUM_PARTITIONS: '5', KAFKA_LISTENERS: 'PLAINTEXT://:1' }
       const file = join(directory, 'address')
-      const child = spawn(process.execPath, [MAIN, ...args.split(' '), '--advertise-file', file], { env })
+      const child = spawn(process.execPath, [CLI, ...args.split(' '), '--advertise-file', file], { env })
       onTestFinished(() => void child.kill())
       const end = ended(child)
       await once(child.stderr, 'data')
@@ -205,7 +206,7 @@ describe('millrace server', () => {
     const directory = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
     const port = await freePort()
     const args = ['server', ...settingsOf(port, directory).flatMap((one) => ['--override', one])]
-    const child = spawn('nohup', [process.execPath, MAIN, ...args], { stdio: ['ignore', 'pipe', 'ignore'] })
+    const child = spawn('nohup', [process.execPath, CLI, ...args], { stdio: ['ignore', 'pipe', 'ignore'] })
     const end = once(child, 'exit')
     child.stdout.resume()
     const client = createClient({ bootstrap: [`127.0.0.1:${port}`] })

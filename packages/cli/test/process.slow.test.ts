@@ -4,7 +4,8 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, existsSync, openSync, readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { connectTo, ended, MAIN, runProcess, startProcess } from './command.ts'
+import { ended, CLI, runProcess, startProcess } from './cli-process.ts'
+import { connectTo } from './command.ts'
 
 let cluster: TestCluster
 let at: string[]
@@ -104,7 +105,7 @@ describe('millrace produce', () => {
     async () => {
       const topic = await newTopic()
       const full = openSync('/dev/full', 'w')
-      const args = [MAIN, 'produce', topic, '--json', ...at]
+      const args = [CLI, 'produce', topic, '--json', ...at]
       const child = spawn(process.execPath, args, { stdio: ['pipe', full, 'pipe'] })
       closeSync(full)
       let stderr = ''

@@ -2,7 +2,8 @@ import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { connectTo, ended, type Ended, jsonLines, MAIN, run, start, startProcess, watchOutput } from './command.ts'
+import { ended, CLI, startProcess, watchOutput } from './cli-process.ts'
+import { connectTo, type Ended, jsonLines, run, start } from './command.ts'
 
 let cluster: TestCluster
 
@@ -128,7 +129,7 @@ describe('millrace query', () => {
 
   it('ends at once when it is interrupted, and says so with its exit code', async () => {
     const endless = 'with recursive c(x) as (select 1 union all select x + 1 from c) select x from c'
-    const args = [MAIN, 'query', endless, '--csv', ...connectTo(cluster)]
+    const args = [CLI, 'query', endless, '--csv', ...connectTo(cluster)]
     const child = spawn(process.execPath, args, { detached: true })
     const end = ended(child)
     await once(child.stdout, 'data')

@@ -6,7 +6,7 @@ import { Operation, ResourceType } from '@millrace/security'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { ClusterAccess } from '@millrace/registry-server'
-import { runProcess } from './command.ts'
+import { runProcess } from './cli-process.ts'
 import { Running } from './running-server.ts'
 
 const USERS = { registry: 'its-own', ada: 'pass:word', bob: 'other', chief: 'all' }

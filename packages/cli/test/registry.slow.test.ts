@@ -1,6 +1,7 @@
 import { createTestCluster, freePorts, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { connectTo, runProcess } from './command.ts'
+import { runProcess } from './cli-process.ts'
+import { connectTo } from './command.ts'
 import { Running } from './running-server.ts'
 
 let cluster: TestCluster

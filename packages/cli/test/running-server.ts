@@ -1,7 +1,7 @@
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { startProcess } from './command.ts'
+import { startProcess } from './cli-process.ts'
 
 /** `millrace registry` or `millrace console` with these arguments, until the end of the block. */
 export class Running implements AsyncDisposable {

@@ -6,7 +6,8 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { nodeSettings } from '../src/node-settings.ts'
 import { freePort } from './dev-ports.ts'
-import { ended, input, jsonLines, run, startProcess } from './command.ts'
+import { ended, startProcess } from './cli-process.ts'
+import { input, jsonLines, run } from './command.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'millrace-security-'))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))

@@ -2,7 +2,8 @@ import { once } from 'node:events'
 import { type ApplicationKind, aclsFor, grantCommand, type MissingPermission, type NewAcl } from '@millrace/client'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
-import { connectTo, run, startProcess } from './command.ts'
+import { startProcess } from './cli-process.ts'
+import { connectTo, run } from './command.ts'
 import { Running } from './running-server.ts'
 
 const KINDS = ['registry', 'console', 'monitor'] as const satisfies readonly ApplicationKind[]

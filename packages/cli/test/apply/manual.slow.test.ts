@@ -8,7 +8,8 @@ import { createTestCluster, freePorts } from '@millrace/testing'
 import { Ajv } from 'ajv'
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest'
 import { parse } from 'yaml'
-import { ended, input, jsonLines, MAIN, propertiesFile, run, start, startProcess, watchOutput } from '../command.ts'
+import { ended, CLI, startProcess, watchOutput } from '../cli-process.ts'
+import { input, jsonLines, propertiesFile, run, start } from '../command.ts'
 import { avro, temporaryFiles } from './fixtures.ts'
 
 const PAGE = readFileSync(join(import.meta.dirname, '../../../../docs/operate/apply.md'), 'utf8')
@@ -102,7 +103,7 @@ it(
     ).jobs.cluster
     const runJob = (event: string): Promise<{ stdout: string }> => {
       const lines = steps.filter((step) => step.if?.includes(`'${event}'`) ?? true).flatMap((step) => step.run ?? [])
-      const script = ['npm() { :; }', 'npx() { shift; "$NODE" "$MAIN" "$@"; }', ...lines].join('\n')
+      const script = ['npm() { :; }', 'npx() { shift; "$NODE" "$CLI" "$@"; }', ...lines].join('\n')
       const secrets = {
         PROPERTIES: readFileSync(propertiesFile(event === 'push' ? cluster : reader), 'utf8'),
         BILLING_PASSWORD: event === 'push' ? 'x' : '',
@@ -113,7 +114,7 @@ it(
         ...secrets,
         MILLRACE_REGISTRY: cluster.registry,
         NODE: process.execPath,
-        MAIN,
+        CLI,
       }
       return promisify(execFile)('sh', ['-ec', script], { cwd: directory, env: variables })
     }

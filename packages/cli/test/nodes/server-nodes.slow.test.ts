@@ -7,7 +7,8 @@ import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { expect, it, onTestFinished } from 'vitest'
 import { httpGet } from '../../src/http-access.ts'
-import { ended, run, runProcess, startProcess } from '../command.ts'
+import { ended, runProcess, startProcess } from '../cli-process.ts'
+import { run } from '../command.ts'
 import { freePort } from '../dev-ports.ts'
 
 /** Each look runs a command or `ps`, which takes processor time from the nodes. */

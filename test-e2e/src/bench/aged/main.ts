@@ -1,7 +1,7 @@
 // Starts a node on a log directory that is two years old, uses all of its data, and prints start times, bytes read, stalls and memory.
 // Takes ten minutes and 4 GB of disk.
 import { join } from 'node:path'
-import { bundledMain } from '../../harness/cluster/bundle.ts'
+import { bundledMain } from '../../../../packages/cli/test/bundle.ts'
 import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { releasedMain } from '../../harness/cluster/released-program.ts'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'

@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { bundledMain } from '../../harness/cluster/bundle.ts'
+import { bundledMain } from '../../../../packages/cli/test/bundle.ts'
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { cleanAtSignal, program } from '../../harness/program.ts'
 

@@ -3,7 +3,7 @@
 import { existsSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { createClient } from '@millrace/client'
-import { bundledMain } from '../../harness/cluster/bundle.ts'
+import { bundledMain } from '../../../../packages/cli/test/bundle.ts'
 import { median } from '../../harness/cluster/members/pauses.ts'
 import { MILLRACE } from '../../harness/cluster/node-program.ts'
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'

@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createDirectory } from '../../harness/cluster/bundle.ts'
+import { createDirectory } from '../../../../packages/cli/test/bundle.ts'
 import { SHORT_JVM } from '../../harness/cluster/node-program.ts'
 
 const SOURCES = ['Clients.java', 'DelayProxy.java', 'Driver.java', 'ProbedKafka.java', 'Workers.java'].map((name) =>

@@ -1,6 +1,6 @@
 // What is measured: Apache Kafka, Millrace, an earlier version of Millrace, and the baseline program.
 import { join } from 'node:path'
-import { bundledMain } from '../../harness/cluster/bundle.ts'
+import { bundledMain } from '../../../../packages/cli/test/bundle.ts'
 import { apacheKafka, MAIN, MILLRACE, type NodeProgram } from '../../harness/cluster/node-program.ts'
 import { releasedMain } from '../../harness/cluster/released-program.ts'
 import { compilerTrace, probeSocket } from './usage.ts'

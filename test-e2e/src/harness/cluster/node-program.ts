@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import { chmodSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { bundledMain } from './bundle.ts'
+import { bundledMain } from '../../../../packages/cli/test/bundle.ts'
 
 const root = join(import.meta.dirname, '../../../..')
 /** Tests save CPU time in ways that would distort what the programs of `npm run e2e` measure. */

@@ -2,7 +2,7 @@
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { bundledMain, createDirectory } from './bundle.ts'
+import { bundledMain, createDirectory } from '../../../../packages/cli/test/bundle.ts'
 import { MILLRACE, type NodeProgram } from './node-program.ts'
 import type { ProcessCluster } from './process-cluster.ts'
 

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { createDirectory } from '../bundle.ts'
+import { createDirectory } from '../../../../../packages/cli/test/bundle.ts'
 import { SHORT_JVM } from '../node-program.ts'
 
 const TOOLS = 'org.apache.kafka.tools'
