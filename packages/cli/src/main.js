@@ -13,7 +13,8 @@ const { keepAfterHangup } = await import('./signals.ts')
 keepAfterHangup()
 
 // Before the rest is loaded: a young generation that has grown does not shrink.
-const { heapFlags } = await import('./heap-flags.ts')
+const { heapFlags, preloadedBuiltins } = await import('./heap-flags.ts')
+for (const name of preloadedBuiltins(process.argv[2])) process.getBuiltinModule(name)
 for (const flag of heapFlags(process.argv[2])) setFlagsFromString(flag)
 
 const { runCommandLine } = await import('./command-line.ts')
