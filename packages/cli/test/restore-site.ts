@@ -11,7 +11,7 @@ import { connectTo, type Ended, run } from './command.ts'
 
 export const TIERED = { 'remote.storage.enable': 'true' }
 export const QUICK = {
-  'remote.log.owner.lease.ms': '600',
+  'remote.log.owner.lease.ms': '1500',
   'remote.log.snapshot.interval.ms': '100',
   'remote.log.manager.task.interval.ms': '20',
   'remote.log.sweep.interval.ms': '100',

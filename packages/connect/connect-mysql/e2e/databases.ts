@@ -54,7 +54,8 @@ export class TestDatabase {
       user: USER,
       password: PASSWORD,
       charset: 'utf8mb4',
-      ...(this.flavour === 'mysql' && { ssl: { rejectUnauthorized: false } }),
+      // Only the connector uses TLS, because tests open thousands of these connections.
+      allowPublicKeyRetrieval: true,
     })
     // The server is killed under open connections.
     connection.on('error', () => undefined)

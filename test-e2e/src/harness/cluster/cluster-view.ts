@@ -1,6 +1,6 @@
 // Asks the nodes of a cluster for its state.
-import { setTimeout as sleep } from 'node:timers/promises'
 import { IncrementalAlterConfigsApi, CreateTopicsApi } from '@millrace/protocol'
+import { pauseAfter } from './pacing.ts'
 import type { ProcessCluster } from './process-cluster.ts'
 import { Wire } from './clients/wire.ts'
 
@@ -21,6 +21,7 @@ export async function waitFor<T>(
 ): Promise<T> {
   const startMs = Date.now()
   for (let trouble = ''; ;) {
+    const polledMs = performance.now()
     const found = await Promise.resolve()
       .then(poll)
       .catch((error: unknown) => {
@@ -29,7 +30,7 @@ export async function waitFor<T>(
       })
     if (found !== null) return found
     if (Date.now() - startMs > timeoutMs) throw new Error(`${what}: timed out after ${timeoutMs} ms${trouble}`)
-    await sleep(pauseMs)
+    await pauseAfter(polledMs, pauseMs)
   }
 }
 

@@ -3,6 +3,7 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Kafka, logLevel, type Producer } from 'kafkajs'
+import { pauseAfter } from '../pacing.ts'
 
 /** A running producer, which writes unique values to partition 0. */
 export interface NumberedWriter {
@@ -22,7 +23,7 @@ export interface NumberedWriter {
   stop(): Promise<void>
 }
 
-/** The pause of a leisurely writer between two records. */
+/** The shortest pause of a leisurely writer between two records. */
 const LEISURE_MS = 50
 
 /** Writes with kafkajs. Retries each record until it is acknowledged, then writes the next. */
@@ -88,10 +89,11 @@ export class KafkaJsWriter implements NumberedWriter {
   private async run(): Promise<void> {
     for (let number = 0; !this.stopped; number++) {
       const value = `${this.prefix}-${number}`
+      const startedMs = performance.now()
       while (!(await this.send(value))) if (this.stopped) return
       this.acknowledged.push(value)
       this.times.push(performance.now())
-      if (this.acknowledged.length >= this.goal) await sleep(LEISURE_MS)
+      if (this.acknowledged.length >= this.goal) await pauseAfter(startedMs, LEISURE_MS)
     }
   }
 
