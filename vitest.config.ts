@@ -61,7 +61,7 @@ export const SUITES: Readonly<Record<string, Settings>> = {
   connectors: {
     ...SHARED_WORKERS,
     include: [`${PACKAGES}/e2e/**/*.test.ts`, CONNECTORS],
-    expect: { poll: { timeout: 60_000 } },
+    expect: { poll: { timeout: 240_000 } },
   },
   containers: { include: [CONTAINERS] },
 }

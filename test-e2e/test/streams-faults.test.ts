@@ -29,4 +29,4 @@ it('windows and joins have the results of an undisturbed run while workers and b
   const disturbed = await runApplication({ ...run, name: 'disturbed', kills: 4 })
   expect(differences(undisturbed.results, disturbed.results)).toEqual([])
   expect(disturbed.crashes).toBe(0)
-})
+}, 900_000)

@@ -188,6 +188,7 @@ function findErrors(
   const codes = new Set<number>()
   const search = (value: unknown): void => {
     if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return
+    if (Array.isArray(value)) return value.forEach(search)
     for (const [name, inner] of Object.entries(value))
       if (typeof inner === 'number' && /errorCode$/i.test(name)) codes.add(inner)
       else search(inner)

@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url'
 import type { Client } from '@millrace/client'
 import { seededRandom } from '../../harness/cluster/chance.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
+import { pauseAfter } from '../../harness/cluster/pacing.ts'
 import { SupervisedProcess } from '../../harness/cluster/supervised-process.ts'
 import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { Results } from './results.ts'
@@ -82,6 +83,7 @@ async function progress({ client, name, orders }: ApplicationRun, part: number):
   let last = -1
   let movedMs = Date.now()
   for (;;) {
+    const polledMs = performance.now()
     const offsets = await client.admin.groups.offsets(name).catch(() => [])
     const input = offsets.filter(({ topic }) => topic === 'orders' || topic === 'payments')
     const done = input.reduce((sum, { offset }) => sum + offset, 0)
@@ -90,7 +92,7 @@ async function progress({ client, name, orders }: ApplicationRun, part: number):
     last = done
     if (Date.now() - movedMs > STANDSTILL_MS)
       throw new Error(`${name} is stalled: ${done} of ${2 * orders} records are committed`)
-    await sleep(50)
+    await pauseAfter(polledMs, 50)
   }
 }
 
