@@ -128,6 +128,10 @@ describe.concurrent.each(['fsync', 'pagecache'] as const)('a follower whose disk
   it.each([0, 1])("adopts the leader's log start and frees its space when it is %i records behind", async (behind) => {
     await using cluster = await small('adopts', 2, flushMode, [['log.retention.check.interval.ms', '100']])
     const [leader, follower] = [cluster.broker(1), cluster.broker(2)]
+    // Until a checkpoint, the records are also in the journal, and both together could fill the leader's disk.
+    await leader.stop()
+    leader.disk = new MemoryDisk({ clock: leader.clock })
+    await leader.start()
     await cluster.topic('t', [1, 2], { 'retention.ms': '-1' })
     for (let i = 0; i < 5; i++) expect((await leader.append('t', bigBatch(MIB))).error).toBe(NONE)
     await fill(follower, 7.5 * MIB)
