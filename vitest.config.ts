@@ -55,6 +55,7 @@ export const SUITES: Readonly<Record<string, Settings>> = {
   slow: { ...IN_PACKAGES, include: [SLOW] },
   planted: { ...IN_PACKAGES, include: [PLANTED] },
   processes: {
+    ...SHARED_WORKERS,
     include: ['test-e2e/test/**/*.test.ts'],
     exclude: ['**/node_modules/**', SMOKE, CONNECTORS, CONTAINERS],
   },

@@ -31,6 +31,7 @@ const COMMANDS = {
   e2e: ['test-e2e/src/main.ts'],
   conformance: ['test-e2e/conformance/main.ts'],
   sim: ['packages/verify/sim/src/cli.ts'],
+  'sim:ci': ['scripts/tests/seeds.ts'],
   'sim:planted': ['packages/verify/sim/src/planted/cli.ts'],
   'chaos:planted': ['test-e2e/src/faults/chaos-planted/main.ts'],
   hunt: ['scripts/tests/hunt.ts'],

@@ -1,7 +1,7 @@
-// Bundles the command line for tests. A node that starts from its sources spends more than half of its start on finding and loading 700 files.
+// Bundles programs for tests. A node that starts from its sources spends more than half of its start on finding and loading 700 files.
 import { createHash } from 'node:crypto'
 import { existsSync, globSync, mkdirSync, mkdtempSync, renameSync, rmSync, statSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { dirname, join, parse } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Plugin } from 'rolldown'
 
@@ -10,16 +10,21 @@ const BUNDLED = /^(?:@grpc\/|commander$|fastify$|jose\b|pino$)/
 const KEEP_MS = 86_400_000
 
 /** The entry file of the bundled command line of a checkout. It is built again when a source file has changed. */
-export async function bundledMain(root: string): Promise<string> {
+export function bundledMain(root: string): Promise<string> {
+  return bundled(root, 'packages/cli/src/main.js')
+}
+
+/** The same for any entry file in the sources of a package. */
+export async function bundled(root: string, entry: string): Promise<string> {
   const bundles = join(root, '.cache', 'bundles')
-  const directory = join(bundles, fingerprint(root))
+  const directory = join(bundles, fingerprint(root, entry))
   if (!existsSync(directory)) {
     for (const old of globSync(join(bundles, '*')))
       if (Date.now() - (statSync(old, { throwIfNoEntry: false })?.mtimeMs ?? Infinity) > KEEP_MS)
         rmSync(old, { recursive: true, force: true })
-    await createDirectory(directory, (fresh) => build(root, fresh))
+    await createDirectory(directory, (fresh) => build(join(root, entry), fresh))
   }
-  return join(directory, 'main.js')
+  return join(directory, `${parse(entry).name}.js`)
 }
 
 /** Fills a directory under another name and then renames it, because several test files may create it at the same time. */
@@ -35,20 +40,20 @@ export async function createDirectory(directory: string, fill: (fresh: string) =
   }
 }
 
-function fingerprint(root: string): string {
+function fingerprint(root: string, entry: string): string {
   const sources = globSync(['pnpm-lock.yaml', 'packages/{*,*/*}/package.json', 'packages/{*,*/*}/src/**/*.*'], {
     cwd: root,
   })
-  const hash = createHash('sha256')
+  const hash = createHash('sha256').update(entry)
   for (const path of [import.meta.filename, ...sources.toSorted().map((source) => join(root, source))])
     hash.update(`${path} ${statSync(path).mtimeMs}\n`)
   return hash.digest('hex').slice(0, 16)
 }
 
-async function build(root: string, dir: string): Promise<void> {
+async function build(input: string, dir: string): Promise<void> {
   const { rolldown } = await import('rolldown')
   const bundle = await rolldown({
-    input: join(root, 'packages/cli/src/main.js'),
+    input,
     platform: 'node',
     // As in the published package: files of the workspace only declare things.
     treeshake: { moduleSideEffects: (id) => id.includes('/node_modules/') },

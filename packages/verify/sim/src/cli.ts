@@ -2,6 +2,7 @@
 import { parseArgs } from 'node:util'
 import { runCores, traceCores } from './cores/run-cores.ts'
 import { checkGolden, writeGolden } from './run/golden.ts'
+import { WorkerPool } from './run/jobs.ts'
 import { runMany } from './run/many.ts'
 import { shrinkSeed, tracePlanFile, traceSeed } from './run/one.ts'
 import { SCENARIO_NAMES, type ScenarioName } from './run/scenarios.ts'
@@ -78,17 +79,10 @@ async function main(): Promise<boolean> {
     : values.repeat === undefined
       ? null
       : number('repeat', values.repeat)
-  return runMany({
-    first,
-    count,
-    seconds,
-    jobs,
-    scenario,
-    json: values.json,
-    with: values.with,
-    probes: values.probes,
-    ...(repeat === null ? {} : { repeat }),
-  })
+  const { json, probes } = values
+  const options = { first, count, seconds, scenario, json, probes, with: values.with }
+  using pool = new WorkerPool(jobs)
+  return await runMany(repeat === null ? options : { ...options, repeat }, pool)
 }
 
 function parseScenario(text: string | undefined): ScenarioName | undefined {

@@ -33,13 +33,26 @@ const WORKER: WorkerKind = { script: new URL('worker.ts', import.meta.url), hang
 /** Some planted bugs let a run continue forever, so a search must not wait long. */
 const PLANTED_CPU_MS = 60_000
 
-/** Runs seeds in `jobs` worker processes, and calls `done` with each report. Stops when `next` returns null. */
-export async function runJobs(
-  { jobs, scenario }: RunKind & { readonly jobs: number },
-  next: () => number | null,
-  done: (report: RunReport) => void,
-): Promise<void> {
-  await Promise.all(Array.from({ length: jobs }, () => runOneAfterAnother({ scenario }, next, done)))
+/** Worker processes that can serve several runs, and so compile the simulator only once. */
+export class WorkerPool {
+  private readonly workers: readonly SeedWorker[]
+
+  constructor(size: number, script = WORKER.script) {
+    this.workers = Array.from({ length: size }, () => new SeedWorker({ ...WORKER, script }))
+  }
+
+  get size(): number {
+    return this.workers.length
+  }
+
+  /** Runs seeds in all workers, and calls `done` with each report. Stops when `next` returns null. */
+  async run(kind: RunKind, next: () => number | null, done: (report: RunReport) => void): Promise<void> {
+    await Promise.all(this.workers.map((worker) => runSeeds(worker, kind, next, done)))
+  }
+
+  [Symbol.dispose](): void {
+    for (const worker of this.workers) worker[Symbol.dispose]()
+  }
 }
 
 /** Runs seeds in one worker process, one after the other. */
@@ -58,7 +71,16 @@ export async function runInWorker(
   done: (report: RunReport) => void,
 ): Promise<void> {
   using worker = new SeedWorker(kind)
-  for (let seed = next(); seed !== null; seed = next()) done(await worker.run({ seed, scenario: kind.scenario }))
+  await runSeeds(worker, kind, next, done)
+}
+
+async function runSeeds(
+  worker: SeedWorker,
+  { scenario }: RunKind,
+  next: () => number | null,
+  done: (report: RunReport) => void,
+): Promise<void> {
+  for (let seed = next(); seed !== null; seed = next()) done(await worker.run({ seed, scenario }))
 }
 
 /** A process that runs one seed at a time. It starts with the first one, and is replaced if it dies or hangs. */

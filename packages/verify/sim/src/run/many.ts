@@ -1,18 +1,17 @@
 import { randomInt } from 'node:crypto'
 import { DeterminismCheck } from './determinism.ts'
-import { type RunKind, runJobs } from './jobs.ts'
+import type { RunKind, WorkerPool } from './jobs.ts'
 import { describePlan } from './one.ts'
 import { drawPlan } from './draw-plan.ts'
 import { addReport, missedPaths, newSummary, printSummary, type RunReport, type Summary } from './report.ts'
 
-/** Which seeds to run, for how long, and in how many processes. */
+/** Which seeds to run, and for how long. */
 export interface ManyOptions extends RunKind {
   /** The first seed; null for a random one, which is printed. */
   readonly first: number | null
   readonly count: number
   /** No seed starts after this time; null for no limit. */
   readonly seconds: number | null
-  readonly jobs: number
   readonly json?: boolean
   /** Only seeds run whose plan has this text in its description. */
   readonly with?: string | undefined
@@ -32,7 +31,7 @@ const MAX_SKIPPED = 2_000
 const MANY_FAILURES = 25
 
 /** Runs seeds and prints the results. Returns true if no invariant was violated. */
-export async function runMany(options: ManyOptions): Promise<boolean> {
+export async function runMany(options: ManyOptions, pool: WorkerPool): Promise<boolean> {
   const summary = newSummary()
   const started = Date.now()
   const next = seedSequence(options)
@@ -41,7 +40,7 @@ export async function runMany(options: ManyOptions): Promise<boolean> {
   const determinism = options.repeat === undefined ? null : new DeterminismCheck(options.repeat, options.scenario)
   const seeds = determinism?.withRepeated(next.seed) ?? next.seed
   const draw = (): number | null => (summary.failures.length < MANY_FAILURES ? seeds() : null)
-  await runJobs(options, draw, (report) => {
+  await pool.run(options, draw, (report) => {
     addReport(summary, report)
     const problem = determinism?.check(report) ?? null
     if (options.json === true) process.stdout.write(`${JSON.stringify({ ...report, trace: undefined })}\n`)
@@ -52,7 +51,7 @@ export async function runMany(options: ManyOptions): Promise<boolean> {
   if (options.json === true) process.stdout.write(`${JSON.stringify(plainSummary(summary))}\n`)
   else {
     const seconds = ((Date.now() - started) / 1000).toFixed(1)
-    process.stdout.write(`\n${printSummary(summary)}\n${seconds} s in ${options.jobs} processes\n`)
+    process.stdout.write(`\n${printSummary(summary)}\n${seconds} s in ${pool.size} processes\n`)
     for (const { seed, violation } of summary.failures)
       process.stdout.write(`FAILED ${repeat(seed)}   ${violation?.invariant}\n`)
     if (idle) process.stdout.write('In too many runs nothing was acknowledged, so the simulation tests too little.\n')

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { runInWorker, runJobs } from '../../src/run/jobs.ts'
+import { runInWorker, WorkerPool } from '../../src/run/jobs.ts'
 import { seedSequence } from '../../src/run/many.ts'
 import { addReport, newSummary, printSummary, type RunReport } from '../../src/run/report.ts'
 
@@ -40,8 +40,9 @@ describe('many runs', () => {
   it('run each seed once, in worker processes', async () => {
     const seeds = [36, 52]
     const done: RunReport[] = []
-    await runJobs(
-      { jobs: 2 },
+    using pool = new WorkerPool(2)
+    await pool.run(
+      {},
       () => seeds.shift() ?? null,
       (each) => done.push(each),
     )

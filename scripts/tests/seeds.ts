@@ -1,0 +1,31 @@
+// `npm run sim:ci`: the simulator's fixed seeds. All runs share two processes, because each process compiles the simulator anew.
+import { pathToFileURL } from 'node:url'
+import { bundled } from '../../packages/cli/test/bundle.ts'
+import { WorkerPool } from '../../packages/verify/sim/src/run/jobs.ts'
+import { type ManyOptions, runMany } from '../../packages/verify/sim/src/run/many.ts'
+import { ROOT } from '../workspace.ts'
+
+const RUNS: readonly (Omit<ManyOptions, 'seconds'> & { readonly first: number })[] = [
+  { first: 1, count: 30, repeat: 10 },
+  { scenario: 'mixed', first: 1000, count: 175, probes: true },
+  { scenario: 'consumers', first: 1, count: 40 },
+  { scenario: 'queues', first: 1, count: 24 },
+  { scenario: 'tiered', first: 1, count: 20 },
+  { scenario: 'restores', first: 1, count: 12 },
+  { scenario: 'disks', first: 1, count: 17 },
+  { scenario: 'clocks', first: 1, count: 12 },
+  { scenario: 'operators', first: 1, count: 12 },
+]
+
+// Calls between the modules of a bundle are cheaper. The first run compares the bundle's digests with golden.json, which the sources wrote.
+const worker = await bundled(ROOT, 'packages/verify/sim/src/run/worker.ts')
+using pool = new WorkerPool(2, pathToFileURL(worker))
+const results: string[] = []
+for (const run of RUNS) {
+  const name = `seeds ${run.first} to ${run.first + run.count - 1} of ${run.scenario ?? 'random plans'}`
+  process.stdout.write(`\nRunning ${name}\n`)
+  const passed = await runMany({ ...run, seconds: null }, pool)
+  results.push(`${passed ? 'passed' : 'FAILED'}  ${name}\n`)
+  if (!passed) process.exitCode = 1
+}
+process.stdout.write(`\n${results.join('')}`)
