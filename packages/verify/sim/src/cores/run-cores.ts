@@ -47,7 +47,7 @@ function optionsForSeed(seed: number): { flushMode: 'fsync' | 'pagecache'; uncle
 
 /** `npm run sim -- --cores`: runs each seed with each state machine, and prints the results. Returns true if no invariant was violated. */
 export function runCores(options: CoresOptions, say: (line: string) => void = print, cores = CORES): boolean {
-  const next = seedSequence({ ...options, jobs: 1 })
+  const next = seedSequence(options)
   if (!options.json) say(`Raft and replication state machines, first seed ${next.first}, Node ${process.version}`)
   const summaries = Object.keys(cores).map((core): CoreSummary => {
     return { core, seeds: 0, events: 0, cpuSeconds: 0, failures: [] }

@@ -18,9 +18,9 @@ const report: RunReport = {
 
 describe('many runs', () => {
   it('start at the first seed, and stop after the given number or time', () => {
-    const { seed } = seedSequence({ first: 5, count: 2, seconds: null, jobs: 1 })
+    const { seed } = seedSequence({ first: 5, count: 2, seconds: null })
     expect([seed(), seed(), seed()]).toEqual([5, 6, null])
-    expect(seedSequence({ first: 5, count: 2, seconds: 0, jobs: 1 }).seed()).toBeNull()
+    expect(seedSequence({ first: 5, count: 2, seconds: 0 }).seed()).toBeNull()
   })
 
   it('are summed up, with the numbers of violations and of runs without acknowledged sends', () => {
