@@ -30,13 +30,26 @@ const EVERY_SUITE: Settings = {
   provide: { depth: Number(process.env['MILLRACE_DEPTH'] ?? 1) },
 }
 
+/** By default V8 collects the whole heap after every 64 MB of buffers, and again when it is idle. That took a fifth of a worker's CPU time. */
+const FEWER_FULL_COLLECTIONS = [
+  '--external-memory-accounted-in-global-limit',
+  '--initial-old-space-size=512',
+  '--heap-growing-percent=200',
+  '--no-memory-reducer',
+]
+
 /** A worker runs many files, so that it loads and compiles each module once. */
-const SHARED_WORKERS: Settings = { isolate: false, setupFiles: ['scripts/tests/setup.ts'] }
+const SHARED_WORKERS: Settings = {
+  isolate: false,
+  setupFiles: ['scripts/tests/setup.ts'],
+  execArgv: FEWER_FULL_COLLECTIONS,
+}
 
 const IN_PACKAGES: Settings = {
   ...SHARED_WORKERS,
   expect: { poll: { timeout: 240_000 } },
   execArgv: [
+    ...FEWER_FULL_COLLECTIONS,
     // Simulations allocate many short-lived objects.
     '--min-semi-space-size=64',
     '--max-semi-space-size=64',

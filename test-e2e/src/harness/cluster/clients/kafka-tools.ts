@@ -45,6 +45,8 @@ if (!hasKafka)
 const OPTIONS = ['-Xmx256m', ...SHORT_JVM]
 const JARS = `${libs}/*`
 const LIMIT_MS = 60_000
+/** An idle server ends, because the clients that tools leave open go on connecting to clusters that no longer exist. */
+const IDLE_MS = 15_000
 
 let compiled: Promise<string | null> | undefined
 let server: ToolServer | null = null
@@ -85,12 +87,13 @@ async function runAlone(name: KafkaTool, args: readonly string[], input: string)
   return { status, out, err }
 }
 
-/** The process of `tool-server.java`, which runs the tools of a test file. It ends with this process, because its standard input closes. */
+/** The process of `tool-server.java`, which runs one tool after another. It ends with this process, because its standard input closes. */
 class ToolServer {
   private readonly child: ChildProcessWithoutNullStreams
   private answer: ((run: ToolRun) => void) | null = null
   private out = ''
   private err = ''
+  private idle: NodeJS.Timeout | undefined
   hasEnded = false
 
   constructor(classes: string) {
@@ -109,13 +112,20 @@ class ToolServer {
   }
 
   async run(name: KafkaTool, args: readonly string[], input: string): Promise<ToolRun> {
+    clearTimeout(this.idle)
     const limit = setTimeout(() => this.child.kill('SIGKILL'), LIMIT_MS)
     const words = [input, ...args].map((text) => Buffer.from(text).toString('base64'))
     const answered = new Promise<ToolRun>((resolve) => (this.answer = resolve))
     this.child.stdin.write(`${[CLASSES[name], ...words].join(' ')}\n`)
     const run = await answered
     clearTimeout(limit)
+    this.idle = setTimeout(() => this.stop(), IDLE_MS).unref()
     return run
+  }
+
+  private stop(): void {
+    this.hasEnded = true
+    this.child.kill('SIGKILL')
   }
 
   private heard(chunk: string): void {
