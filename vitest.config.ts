@@ -1,6 +1,7 @@
 // A test's suite follows from its file name or folder; CONTRIBUTING.md says which level runs which suite. `vitest run FILE` finds a file of any suite.
 import { availableParallelism } from 'node:os'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
+import { FEWER_FULL_COLLECTIONS, LARGE_YOUNG_GENERATION } from './packages/verify/sim/src/run/heap-flags.ts'
 
 declare module 'vitest' {
   interface ProvidedContext {
@@ -30,14 +31,6 @@ const EVERY_SUITE: Settings = {
   provide: { depth: Number(process.env['MILLRACE_DEPTH'] ?? 1) },
 }
 
-/** By default V8 collects the whole heap after every 64 MB of buffers, and again when it is idle. That took a fifth of a worker's CPU time. */
-const FEWER_FULL_COLLECTIONS = [
-  '--external-memory-accounted-in-global-limit',
-  '--initial-old-space-size=512',
-  '--heap-growing-percent=200',
-  '--no-memory-reducer',
-]
-
 /** A worker runs many files, so that it loads and compiles each module once. */
 const SHARED_WORKERS: Settings = {
   isolate: false,
@@ -50,9 +43,7 @@ const IN_PACKAGES: Settings = {
   expect: { poll: { timeout: 240_000 } },
   execArgv: [
     ...FEWER_FULL_COLLECTIONS,
-    // Simulations allocate many short-lived objects.
-    '--min-semi-space-size=64',
-    '--max-semi-space-size=64',
+    ...LARGE_YOUNG_GENERATION,
     // kafkajs sets a negative timeout for each connection, and tests provoke the warnings of our client. Listeners still get both.
     '--disable-warning=TimeoutNegativeWarning',
     '--disable-warning=MillraceWarning',

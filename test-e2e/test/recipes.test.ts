@@ -28,6 +28,8 @@ async function run(recipe: string, program: string, ...args: string[]): Promise<
   const env = {
     ...process.env,
     PATH,
+    CGO_ENABLED: '0',
+    GOGC: '400',
     MAVEN_OPTS: [...JAVA_OPTIONS, process.env['MAVEN_OPTS'] ?? ''].join(' '),
   }
   const child = spawn(program, args, { cwd: join(directory, recipe), env, stdio: ['ignore', 'pipe', 'pipe'] })
@@ -46,16 +48,9 @@ it.skipIf(!has('python3', '-m', 'pip', '-V'))('the recipe for pytest passes', { 
 })
 
 it.skipIf(!has('go', 'version'))('the recipe for go test passes', { timeout: TIMEOUT_MS }, async () => {
-  // The first build of the client is faster without optimisations and vet.
-  const output = await run(
-    'go',
-    'go',
-    'test',
-    '-v',
-    '-count=1',
-    '-vet=off',
-    '-gcflags=github.com/...=-N -l -dwarf=false',
-  )
+  // The first build of the client is faster without optimizations and vet. The standard library has the flags of the S3 server, and comes from its build.
+  const flags = ['-vet=off', '-trimpath', '-gcflags=all=-l -dwarf=false', '-gcflags=github.com/...=-N -l -dwarf=false']
+  const output = await run('go', 'go', 'test', '-v', '-count=1', ...flags)
   expect(output).toContain('--- PASS: TestAnOrderArrives')
 })
 

@@ -1,6 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { BUG_VARIABLE, type Edit, PLANT_ARGUMENTS } from '../planted/edits.ts'
+import { FEWER_FULL_COLLECTIONS, LARGE_YOUNG_GENERATION } from './heap-flags.ts'
 import type { RunReport } from './report.ts'
 import type { ScenarioName } from './scenarios.ts'
 
@@ -24,9 +25,6 @@ export interface WorkerKind extends RunKind {
   /** The edits of a planted bug. */
   readonly bug?: readonly Edit[] | undefined
 }
-
-/** A run allocates many objects that live for one event only. With more room for them the garbage collector runs less often. */
-const YOUNG_GENERATION = ['--min-semi-space-size=64', '--max-semi-space-size=64']
 
 /** On a busy machine a worker with a low priority can get no processor time for minutes. */
 const WORKER: WorkerKind = { script: new URL('worker.ts', import.meta.url), hangMs: 900_000 }
@@ -110,7 +108,12 @@ function startWorker({ script, bug }: WorkerKind): ChildProcess {
   return fork(fileURLToPath(script), {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     serialization: 'advanced',
-    execArgv: [...process.execArgv, ...YOUNG_GENERATION, ...(bug === undefined ? [] : PLANT_ARGUMENTS)],
+    execArgv: [
+      ...process.execArgv,
+      ...LARGE_YOUNG_GENERATION,
+      ...FEWER_FULL_COLLECTIONS,
+      ...(bug === undefined ? [] : PLANT_ARGUMENTS),
+    ],
     ...(bug === undefined ? {} : { env: { ...process.env, [BUG_VARIABLE]: JSON.stringify(bug) } }),
   })
 }
