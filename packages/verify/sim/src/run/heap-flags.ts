@@ -7,6 +7,6 @@ export const LARGE_YOUNG_GENERATION = ['--min-semi-space-size=64', '--max-semi-s
 export const FEWER_FULL_COLLECTIONS = [
   '--external-memory-accounted-in-global-limit',
   '--initial-old-space-size=512',
-  '--heap-growing-percent=200',
+  '--heap-growing-percent=50',
   '--no-memory-reducer',
 ]
