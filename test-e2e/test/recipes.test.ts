@@ -48,7 +48,7 @@ it.skipIf(!has('python3', '-m', 'pip', '-V'))('the recipe for pytest passes', { 
 })
 
 it.skipIf(!has('go', 'version'))('the recipe for go test passes', { timeout: TIMEOUT_MS }, async () => {
-  // The first build of the client is faster without optimizations and vet. The standard library has the flags of the S3 server, and comes from its build.
+  // The first build of the client is faster without optimizations and vet. The other flags match the S3 server's build, so Go reuses its cached standard library.
   const flags = ['-vet=off', '-trimpath', '-gcflags=all=-l -dwarf=false', '-gcflags=github.com/...=-N -l -dwarf=false']
   const output = await run('go', 'go', 'test', '-v', '-count=1', ...flags)
   expect(output).toContain('--- PASS: TestAnOrderArrives')

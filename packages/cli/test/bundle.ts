@@ -14,7 +14,7 @@ export function bundledMain(root: string): Promise<string> {
   return bundled(root, 'packages/cli/src/main.js')
 }
 
-/** The same for any entry file in the sources of a package. */
+/** Bundles `entry`, a source file relative to `root`, unless its bundle is current. Returns the entry file of the bundle. */
 export async function bundled(root: string, entry: string): Promise<string> {
   const bundles = join(root, '.cache', 'bundles')
   const directory = join(bundles, fingerprint(root, entry))

@@ -45,7 +45,7 @@ if (!hasKafka)
 const OPTIONS = ['-Xmx256m', ...SHORT_JVM]
 const JARS = `${libs}/*`
 const LIMIT_MS = 60_000
-/** An idle server ends, because the clients that tools leave open go on connecting to clusters that no longer exist. */
+/** The idle timeout of the server. Some tools leak admin clients, which keep reconnecting to stopped clusters. */
 const IDLE_MS = 15_000
 
 let compiled: Promise<string | null> | undefined
