@@ -199,6 +199,9 @@ importers:
       '@millrace/runtime':
         specifier: workspace:*
         version: link:../cluster/runtime
+      '@millrace/scheduler':
+        specifier: workspace:*
+        version: link:../services/scheduler
       '@millrace/security':
         specifier: workspace:*
         version: link:../core/security
@@ -832,6 +835,9 @@ importers:
       '@millrace/runtime':
         specifier: workspace:*
         version: link:../../cluster/runtime
+      '@millrace/scheduler':
+        specifier: workspace:*
+        version: link:../../services/scheduler
       '@millrace/security':
         specifier: workspace:*
         version: link:../../core/security
@@ -1109,6 +1115,9 @@ importers:
       '@millrace/registry-server':
         specifier: workspace:*
         version: link:../registry-server
+      '@millrace/scheduler':
+        specifier: workspace:*
+        version: link:../scheduler
       '@millrace/settings':
         specifier: workspace:*
         version: link:../../core/settings
@@ -1306,6 +1315,28 @@ importers:
         specifier: ^5.7.9
         version: 5.7.9
 
+  packages/services/scheduler:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/client':
+        specifier: workspace:*
+        version: link:../../sdk/client
+      '@millrace/records':
+        specifier: workspace:*
+        version: link:../../core/records
+      '@millrace/security':
+        specifier: workspace:*
+        version: link:../../core/security
+    devDependencies:
+      '@millrace/runtime':
+        specifier: workspace:*
+        version: link:../../cluster/runtime
+      '@millrace/testing':
+        specifier: workspace:*
+        version: link:../../node/testing
+
   packages/verify/chaos:
     dependencies:
       '@millrace/base':
@@ -1381,6 +1412,9 @@ importers:
       '@millrace/runtime':
         specifier: workspace:*
         version: link:../../cluster/runtime
+      '@millrace/scheduler':
+        specifier: workspace:*
+        version: link:../../services/scheduler
       '@millrace/server':
         specifier: workspace:*
         version: link:../../node/server

@@ -68,6 +68,10 @@ export interface Broker {
   readonly tiering: BrokerTiering | null
   /** Restore points. Null without `remote.log.storage.url`. */
   readonly backups: Backups | null
+  /** The time that most clocks of the cluster have reached; see `TrustedClock.reachedMs`. */
+  reachedMs(): number
+  /** Called after each change of the metadata, with whether the settings of any topic may have changed. */
+  onImageChanged: (hasNewConfigs: boolean) => void
   /** For health checks and metrics. */
   status(): BrokerStatus
   readonly inspection: BrokerInspection
@@ -102,6 +106,7 @@ class BrokerNode implements Broker, BrokerInspection {
   readonly counters = brokerCounters()
   private readonly slots = new ReplicaSlots()
   private readonly turn: Turn
+  onImageChanged: Broker['onImageChanged'] = () => undefined
   private readonly clock: TrustedClock
   private readonly membership: Membership
   private readonly disks: Disks
@@ -266,6 +271,11 @@ class BrokerNode implements Broker, BrokerInspection {
     this.tiering?.uploads.imageChanged()
     failures.imageChanged(changes)
     this.lifecycle.imageChanged()
+    this.onImageChanged(changes.all || changes.topicConfigs.size > 0)
+  }
+
+  reachedMs(): number {
+    return this.clock.reachedMs()
   }
 
   start(done: (error: Error | null, value: void) => void): void {

@@ -71,6 +71,8 @@ export interface SharedDeps extends FetchResources {
   readonly changes: ChangeObserver | null
   /** The id of the source cluster of mirror topics; null if it is not known. */
   readonly sourceClusterId: () => string | null
+  /** Whether `scheduler.max.records` records wait for a topic. */
+  readonly isScheduleFull: (target: string) => boolean
   /** Whether this node has caught up with the metadata log since its start, and so knows the current credentials and ACLs. */
   readonly hasCaughtUp: () => boolean
   /** Null without remote storage. */

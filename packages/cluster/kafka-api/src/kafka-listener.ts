@@ -122,6 +122,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
       traffic: shared.traffic,
       changes: shared.changes,
       sourceClusterId: shared.sourceClusterId,
+      isScheduleFull: shared.isScheduleFull,
       hasCaughtUp: shared.hasCaughtUp,
       restores: shared.restores,
     }

@@ -23,6 +23,8 @@ export class KafkaServer {
   readonly traffic: Traffic
   /** Returns the id of the source cluster of mirror topics, if the node knows it. */
   sourceClusterId: () => string | null = () => null
+  /** Returns whether a topic has too many scheduled records. */
+  isScheduleFull: (target: string) => boolean = () => false
   /** To be set before the listeners are created, if the broker has remote storage. */
   restores: Restores | null = null
   private readonly broker: BrokerContext
@@ -53,6 +55,7 @@ export class KafkaServer {
       traffic,
       changes,
       sourceClusterId,
+      isScheduleFull: (target) => this.isScheduleFull(target),
       hasCaughtUp: () => this.hasCaughtUp,
       restores: () => this.restores,
     }

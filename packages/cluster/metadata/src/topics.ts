@@ -1,4 +1,12 @@
-import { ErrorCode, isInternalTopic, randomUuid, topicCollisionKey, topicNameProblem, ZERO_UUID } from '@millrace/base'
+import {
+  ErrorCode,
+  isInternalTopic,
+  randomUuid,
+  scheduleTopic,
+  topicCollisionKey,
+  topicNameProblem,
+  ZERO_UUID,
+} from '@millrace/base'
 import type { Uuid } from '@millrace/base'
 import { topicSettings } from './configs.ts'
 import { type BrokerImage, type TopicImage, UNASSIGNED } from './image.ts'
@@ -249,13 +257,18 @@ export function* deleteTopics(
   const find = ({ name, topicId }: TopicToDelete): TopicImage | null =>
     name === null ? (state.topics.get(topicId) ?? null) : state.topicByName(name)
   const nameOf = (wanted: TopicToDelete): string => find(wanted)?.name ?? wanted.name ?? `/${wanted.topicId}`
-  const twice = duplicates(topics.filter((wanted) => namingProblem(wanted) === null).map(nameOf))
+  const names = topics.filter((wanted) => namingProblem(wanted) === null).map(nameOf)
+  const [twice, named] = [duplicates(names), new Set(names)]
   const found = topics.map((wanted) => ({ wanted, topic: find(wanted) }))
   return yield* eachTopic(context, found, ({ wanted, topic }, records): Outcome & TopicToDelete => {
     const outcome = deletion(wanted, topic, { enabled: config.deleteTopics, twice: twice.has(nameOf(wanted)) })
     if (outcome.error === ErrorCode.NONE && topic !== null) {
-      splitter.visited += topic.partitions.length
-      records.push({ name: 'removeTopic', value: { topicId: topic.id } }, ...deletedTier(state, topic))
+      // Scheduled records must not be delivered to a later topic of the same name.
+      const schedule = state.topicByName(scheduleTopic(topic.name))
+      for (const one of schedule === null || named.has(schedule.name) ? [topic] : [topic, schedule]) {
+        splitter.visited += one.partitions.length
+        records.push({ name: 'removeTopic', value: { topicId: one.id } }, ...deletedTier(state, one))
+      }
     }
     return { ...outcome, name: topic?.name ?? wanted.name, topicId: topic?.id ?? wanted.topicId }
   })

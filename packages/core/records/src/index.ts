@@ -52,5 +52,14 @@ export { repairCompacted } from './repair.ts'
 export { readBatchOptions, RecordFilter } from './record-filter.ts'
 export { readRecords, RecordReader } from './record-reader.ts'
 export type { BatchRecord } from './record-reader.ts'
+export {
+  DELIVERY_HEADER_PREFIX,
+  DELIVERY_HEADERS,
+  MAX_DELAY_MS,
+  MAX_SCHEDULE_ID_BYTES,
+  readScheduled,
+  scheduleProblem,
+} from './scheduled.ts'
+export type { ScheduledRecord } from './scheduled.ts'
 export { findRecord, hasUnknownMaximum, batchMaxTimestamp } from './time-search.ts'
 export type { TimestampHit, RecordPredicate } from './time-search.ts'

@@ -231,6 +231,16 @@ const DECLARED: Readonly<Record<string, Declared>> = {
     ['log.retention.minutes', MINUTES],
     ['log.retention.hours', HOURS],
   ],
+  'scheduler.enable': [
+    boolean,
+    'true',
+    'Whether the nodes deliver the scheduled records of the topic. While it is false, records can still be scheduled, and those that are due wait.',
+  ],
+  'scheduler.max.records': [
+    int({ min: 0 }),
+    '20000000',
+    'The number of scheduled records that may wait for the topic. Each takes up to 40 bytes of memory on every replica.',
+  ],
   'segment.bytes': [
     int({ min: 1048576 }),
     '1073741824',
@@ -316,6 +326,8 @@ const EXTENSIONS: readonly (readonly string[])[] = [
   ['max.decompressed.message.bytes'],
   ['remote.copy.lag.bytes'],
   ['remote.copy.lag.ms'],
+  ['scheduler.enable'],
+  ['scheduler.max.records'],
 ]
 
 const KAFKA_TOPIC_KEYS = keysWithout(EXTENSIONS.flat())

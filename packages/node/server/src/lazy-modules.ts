@@ -15,10 +15,11 @@ class LazyModule<T> {
 /** For what runs inside of a node and uses the cluster. */
 export const clusterModule = new LazyModule(() => import('./cluster/node-cluster.ts'))
 export const mirrorModule = new LazyModule(() => import('@millrace/migration'))
+export const schedulerModule = new LazyModule(() => import('@millrace/scheduler'))
 /** Cluster snapshots and restores. */
 export const tieringModule = new LazyModule(() => import('./tiering/node-tiering.ts'))
 
 /** Loads these modules before a node needs them. Simulated nodes cannot wait for real files. */
 export async function preloadModules(): Promise<void> {
-  await Promise.all([clusterModule.get(), mirrorModule.get(), tieringModule.get()])
+  await Promise.all([clusterModule.get(), mirrorModule.get(), schedulerModule.get(), tieringModule.get()])
 }

@@ -44,6 +44,7 @@ export interface Node {
   readonly controller: Controller | null
   /** Null if the settings have none. */
   readonly http: Pick<HttpEndpoint, 'read'> | null
+  readonly services: Pick<ServiceHost, 'scheduler'>
   /** The cluster for what runs inside of this node. Rejects on a node that is only a controller. */
   openCluster(): Promise<NodeCluster>
   /** Resolves when the node serves clients; rejects if it cannot start. */
@@ -90,7 +91,7 @@ class RunningNode implements Node {
   private stopping: Promise<void> | null = null
   private closedToClients: Promise<void> | null = null
   private readonly authenticationFailures: AuthenticationFailures
-  private readonly services: ServiceHost
+  readonly services: ServiceHost
   private auditLog: AuditLog | null = null
   private balancerChanges: BalancerChanges | null = null
   private cluster: Promise<NodeCluster> | null = null
@@ -179,6 +180,7 @@ class RunningNode implements Node {
     this.auditLog = AuditLog.of({ world, broker: broker.context, openCluster })
     const server = (this.kafkaServer = new KafkaServer(broker.context, undefined, this.changed))
     server.sourceClusterId = () => this.services.sourceClusterId()
+    server.isScheduleFull = (target) => this.services.scheduler?.isFull(target) ?? false
     if (tiering !== null) server.restores = await this.services.addTiering({ broker, tiering, openCluster })
     for (const listener of this.config.listeners) {
       const protection = this.config.security.listeners.get(listener.name) as ListenerProtection
@@ -223,8 +225,7 @@ class RunningNode implements Node {
     const openCluster = (): Promise<NodeCluster> => this.openCluster()
     if (broker === null) return
     if (changed !== null && this.stopping === null) this.balancerChanges = new BalancerChanges(broker.context, changed)
-    const fetchedBytes = (): number => broker.status().counters.fetchedBytes
-    this.services.start({ world, openCluster, changed, broker: broker.context, fetchedBytes, openSource })
+    this.services.start({ world, openCluster, changed, broker, openSource })
   }
 
   /** Most nodes have nothing inside that uses the cluster, and do not need its packages. */

@@ -1,5 +1,5 @@
 import { type Address, formatAddress, type Exposition, type World } from '@millrace/base'
-import type { BrokerContext } from '@millrace/broker'
+import type { Broker } from '@millrace/broker'
 import type { Client } from '@millrace/client'
 import type { ChangeRecord } from '@millrace/kafka-api'
 import type { NodeCopies } from '@millrace/migration'
@@ -11,6 +11,7 @@ import { tieringModule } from './lazy-modules.ts'
 import { NodeMigration, type NodeMigrationDeps } from './migration/node-migration.ts'
 import { SourceIdentity } from './migration/source-identity.ts'
 import type { NodeConfig } from './node-config.ts'
+import { NodeScheduler } from './scheduler/node-scheduler.ts'
 import type { NodeTiering } from './tiering/node-tiering.ts'
 import type { TieringNode } from './tiering/snapshots.ts'
 
@@ -49,14 +50,15 @@ const CONSOLE: ServiceKind = {
 }
 
 interface StartDeps extends Omit<ServiceDeps, 'at'> {
-  readonly broker: BrokerContext
-  readonly fetchedBytes: () => number
+  readonly broker: Broker
   /** Opens a client of the cluster from which topics are copied, instead of `migration.source.config`. */
   readonly openSource: (() => Promise<Client>) | undefined
 }
 
-/** The embedded services of a node: HTTP servers other than the operator endpoint, and topic mirroring. They never block startup or shutdown. */
+/** The embedded services of a node: HTTP servers other than the operator endpoint, topic mirroring and the scheduler. They never block startup or shutdown. */
 export class ServiceHost {
+  /** Null before the node serves. */
+  scheduler: NodeScheduler | null = null
   private readonly slots: readonly ServiceSlot[]
   private readonly sourceFile: string | undefined
   private tiering: NodeTiering | null = null
@@ -93,25 +95,35 @@ export class ServiceHost {
   }
 
   /** To be called when the node serves, because they use the cluster. */
-  start({ world, broker, openCluster, changed, fetchedBytes, openSource: given }: StartDeps): void {
+  start({ world, broker, openCluster, changed, openSource: given }: StartDeps): void {
     for (const slot of this.slots) slot.start({ world, openCluster, changed })
     // A node can become ready while it stops.
     if (this.isStopped) return
     const { openSource, sourceVersion } =
       given === undefined ? sourceFromFile(this.sourceFile) : { openSource: given, sourceVersion: null }
     if (openSource !== null) this.identity = new SourceIdentity(world.clock, openSource)
-    this.mirrors = new NodeMigration({ world, broker, openCluster, fetchedBytes, openSource, sourceVersion })
+    const fetchedBytes = (): number => broker.status().counters.fetchedBytes
+    this.mirrors = new NodeMigration({
+      world,
+      broker: broker.context,
+      openCluster,
+      fetchedBytes,
+      openSource,
+      sourceVersion,
+    })
     this.mirrors.start()
     this.tiering?.start()
+    this.scheduler = new NodeScheduler({ world, broker, openCluster })
   }
 
   get problems(): readonly HealthReason[] {
-    return [...this.slots, this.mirrors, this.tiering].flatMap((part) => part?.problems ?? [])
+    return [...this.slots, this.mirrors, this.tiering, this.scheduler].flatMap((part) => part?.problems ?? [])
   }
 
   metrics(into: Exposition): void {
     for (const slot of this.slots) slot.metrics(into)
     this.tiering?.metrics(into)
+    this.scheduler?.metrics(into)
   }
 
   async stop(): Promise<void> {
@@ -121,6 +133,7 @@ export class ServiceHost {
       this.mirrors?.stop(),
       this.identity?.stop(),
       this.tiering?.stop(),
+      this.scheduler?.stop(),
     ])
   }
 }

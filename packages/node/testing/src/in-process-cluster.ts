@@ -94,6 +94,7 @@ class InProcessCluster implements TestCluster {
   private readonly observer: Client
   private readonly states: ClusterStates
   private readonly security: ClusterSecurity
+  private readonly timeoutMs: number
   private schemas: ClusterRegistry | null = null
   private pages: ClusterConsole | null = null
 
@@ -120,7 +121,8 @@ class InProcessCluster implements TestCluster {
       clientId: OBSERVER_CLIENT_ID,
       requestTimeoutMs: REQUEST_TIMEOUT_MS,
     })
-    this.states = new ClusterStates(this.observer, options.timeoutMs ?? DEFAULTS.timeoutMs, {
+    this.timeoutMs = options.timeoutMs ?? DEFAULTS.timeoutMs
+    this.states = new ClusterStates(this.observer, this.timeoutMs, {
       image: () => this.image(),
       isRunning: (id) => this.active().some((node) => node.id === id),
     })
@@ -282,6 +284,9 @@ class InProcessCluster implements TestCluster {
     await sleep(POLL_INTERVAL_MS)
     const deadlineMs = steadyNow() + SERVING_TIMEOUT_MS
     while (serving.some(({ node }) => node?.broker?.status().serving === false) && steadyNow() < deadlineMs)
+      await sleep(POLL_INTERVAL_MS)
+    const isDelivering = (): boolean => this.active().some(({ node }) => node?.services.scheduler?.isIdle === false)
+    for (const untilMs = steadyNow() + this.timeoutMs; isDelivering() && steadyNow() < untilMs;)
       await sleep(POLL_INTERVAL_MS)
   }
 

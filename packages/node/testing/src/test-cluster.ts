@@ -149,7 +149,7 @@ export interface TestCluster extends AsyncDisposable {
   mendFolder(id: number, path: string): void
 
   /**
-   * Advances the clocks and timers of all nodes, for example by `7d`. Resolves when the work that became due, such as retention, is complete.
+   * Advances the clocks and timers of all nodes, for example by `7d`. Resolves when the work that became due, such as retention and scheduled records, is complete.
    * Clients stay on real time: records that they stamp with the current time get the time of the nodes, and a group member whose session timeout is
    * shorter than the jump times out and rejoins automatically.
    */

@@ -186,9 +186,12 @@ export type { TransactionOptions } from './producer/transactions/transactions.ts
 export type { TransactionOffsets } from './producer/transactions/transactional-id.ts'
 export { EncodingError } from './records/encoder.ts'
 export type { DeliveryReport } from './producer/outcomes.ts'
+export { retryTopic } from './records/retried.ts'
 export type {
+  Cancellation,
   ConsumedRecord,
   Data,
+  Duration,
   ProducerHeaders,
   ProducerRecord,
   RecordHeader,

@@ -1,4 +1,4 @@
-import { isInternalTopic, SCHEMAS_TOPIC, type Steps, toChunks } from '@millrace/base'
+import { isInternalTopic, scheduleTarget, SCHEMAS_TOPIC, type Steps, toChunks } from '@millrace/base'
 import { type ClusterImage, wasCreatedWithBackups, topicSource } from '@millrace/metadata'
 import { RESTORE_POINTS_SINCE } from '@millrace/rpc'
 import { parseBoolean, type Properties } from '@millrace/settings'
@@ -13,7 +13,8 @@ export function coversAllTopics(image: ClusterImage, brokerProperties: Propertie
 export function isCovered(image: ClusterImage, topic: string, { coversAll }: { coversAll: boolean }): boolean {
   if (isInternalTopic(topic) || topic === SCHEMAS_TOPIC) return true
   if (topicSource(image, image.topicByName(topic)?.id ?? '') !== null) return false
-  const configs = image.configs({ kind: 'topic', name: topic })
+  // Records that wait for a topic are a part of it.
+  const configs = image.configs({ kind: 'topic', name: scheduleTarget(topic) ?? topic })
   const own = configs.get('backup.enable')
   return own === undefined
     ? coversAll || parseBoolean(configs.get('remote.storage.enable') ?? 'false')

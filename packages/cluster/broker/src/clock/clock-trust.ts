@@ -110,6 +110,11 @@ export class ClockTrust {
     }
   }
 
+  /** The date that more than half of the wall clocks have reached. */
+  reached({ monotonicMs, wallMs }: ClockSample): number {
+    return lowerMedian([wallMs, ...this.peers.map((peer) => monotonicMs + peer.wallMs)])
+  }
+
   /** Takes the current clocks of the cluster. Only this accepts a step, so an isolated broker never does. */
   compare(sample: ClockSample, clocks: readonly NodeClock[]): void {
     const { monotonicMs } = sample
@@ -143,9 +148,13 @@ export class ClockTrust {
   }
 }
 
+function lowerMedian(times: readonly number[]): number {
+  return times.toSorted((a, b) => a - b)[(times.length - 1) >> 1] as number
+}
+
 /** The median, if more than half of the times agree with it. */
 function majorityTime(times: readonly number[]): number | null {
-  const medianMs = times.toSorted((a, b) => a - b)[(times.length - 1) >> 1] as number
+  const medianMs = lowerMedian(times)
   return 2 * times.filter((timeMs) => isWithinTolerance(timeMs, medianMs)).length > times.length ? medianMs : null
 }
 

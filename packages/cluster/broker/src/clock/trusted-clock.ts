@@ -52,6 +52,14 @@ export class TrustedClock implements Clock {
     return this.trust.hasCompared ? this.read('earliestMs') : 0
   }
 
+  /**
+   * The time that more than half of the clocks have reached; 0 until the first comparison. Unlike `earliestMs`, it tolerates no skew of this clock, and
+   * does not distrust a downtime, after which scheduled records must not be an hour late.
+   */
+  reachedMs(): number {
+    return this.trust.hasCompared ? this.trust.reached(this.sample()) : 0
+  }
+
   /** Returns a function that corrects the timestamps of wrong clocks, for comparison with what `earliestMs` returns at this moment. */
   timestampCorrection(): (timestampMs: number) => number {
     if (!this.trust.hasCompared) return (timestampMs) => timestampMs

@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, isRetryTopic } from '@millrace/base'
 import { type ShareState, truncateSnapshot } from '@millrace/share'
 import { logFields, type Leadership } from './deps.ts'
 
@@ -68,7 +68,8 @@ function resolveStart({ deps, key, replica, leaderEpoch }: Leadership, state: Sh
   const { autoOffsetReset, isolation } = deps.settingsFor(key.groupId)
   const startAt = ({ error, offset }: { error: ErrorCode; offset: number }): void =>
     done(error, error === ErrorCode.NONE ? { ...state, startOffset: offset, hasPredecessor: false } : null)
-  if (autoOffsetReset === 'earliest') return startAt(replica.earliestOffset(leaderEpoch))
+  // A retry can be delivered before any worker has fetched from its topic.
+  if (autoOffsetReset === 'earliest' || isRetryTopic(replica.topic)) return startAt(replica.earliestOffset(leaderEpoch))
   // Taken before the search, so that a record that arrives during it is not skipped.
   const latest = replica.latestOffset(leaderEpoch, isolation)
   if (autoOffsetReset === 'latest') return startAt(latest)

@@ -1,4 +1,4 @@
-import { isInternalTopic, patternCost } from '@millrace/base'
+import { isDeliveryTopic, isInternalTopic, patternCost } from '@millrace/base'
 import { RE2JS, RE2JSException } from 're2js'
 
 /** Why a pattern is invalid, as a message for the client. */
@@ -47,6 +47,6 @@ export class TopicPattern {
   }
 
   matches(name: string): boolean {
-    return (this.includesInternal || !isInternalTopic(name)) && this.compiled.matches(name)
+    return (this.includesInternal || !isInternalTopic(name)) && !isDeliveryTopic(name) && this.compiled.matches(name)
   }
 }

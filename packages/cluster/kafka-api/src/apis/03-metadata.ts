@@ -1,4 +1,12 @@
-import { ErrorCode, isInternalTopic, LIMITS, topicNameProblem, type Uuid, ZERO_UUID } from '@millrace/base'
+import {
+  ErrorCode,
+  isListedAsInternal,
+  LIMITS,
+  scheduleTarget,
+  topicNameProblem,
+  type Uuid,
+  ZERO_UUID,
+} from '@millrace/base'
 import type { ClusterImage, PartitionImage, TopicImage } from '@millrace/metadata'
 import { encodedList } from '@millrace/codec'
 import { type MetadataRequest, MetadataResponse, AUTHORIZED_OPERATIONS_OMITTED } from '@millrace/protocol'
@@ -9,7 +17,7 @@ import { Operation, ResourceType } from '@millrace/security'
 import { type AccessRule, splitByAccess } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
-import { CLUSTER_OPERATIONS, TOPIC_OPERATIONS } from '../access/permissions.ts'
+import { CLUSTER_OPERATIONS, type Permissions, TOPIC_OPERATIONS } from '../access/permissions.ts'
 
 type TopicResponse = MetadataResponse['topics'][number]
 type PartitionResponse = TopicResponse['partitions'][number]
@@ -108,7 +116,7 @@ function failedTopic(errorCode: ErrorCode, name: string | null, topicId = ZERO_U
     errorCode,
     name,
     topicId,
-    isInternal: name !== null && isInternalTopic(name),
+    isInternal: name !== null && isListedAsInternal(name),
     partitions: [],
     topicAuthorizedOperations: AUTHORIZED_OPERATIONS_OMITTED,
   }
@@ -237,7 +245,7 @@ class MetadataBuilder {
   private unknownTopic(name: string): ErrorCode {
     if (topicNameProblem(name) !== null) return ErrorCode.INVALID_TOPIC_EXCEPTION
     const { topicCreation } = this.deps
-    if (!this.request.allowAutoTopicCreation || !topicCreation.enabled) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    if (!topicCreation.applies(name, this.request)) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     const denied = this.exchange.topicError?.(name) ?? ErrorCode.NONE
     if (denied !== ErrorCode.NONE) return denied
     const error = topicCreation.errorFor(name)
@@ -250,7 +258,7 @@ class MetadataBuilder {
       errorCode: ErrorCode.NONE,
       name: topic.name,
       topicId: topic.id,
-      isInternal: isInternalTopic(topic.name),
+      isInternal: isListedAsInternal(topic.name),
       partitions,
       topicAuthorizedOperations: this.request.includeTopicAuthorizedOperations
         ? TOPIC_OPERATIONS
@@ -326,11 +334,13 @@ export const metadataAccess: AccessRule<AuthorizedRequest, MetadataResponse> = (
         ? permissions.clusterOperations()
         : AUTHORIZED_OPERATIONS_OMITTED,
     }),
-    topicError: (name) =>
-      permissions.canCluster(Operation.CREATE) || permissions.mayTopic(Operation.CREATE, name)
-        ? ErrorCode.NONE
-        : ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+    topicError: (name) => (mayCreate(permissions, name) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED),
   }
+}
+
+function mayCreate(permissions: Permissions, name: string): boolean {
+  if (scheduleTarget(name) !== null) return permissions.mayTopic(Operation.WRITE, name)
+  return permissions.canCluster(Operation.CREATE) || permissions.mayTopic(Operation.CREATE, name)
 }
 
 function deniedTopic(name: string | null, topicId: Uuid): TopicResponse {

@@ -1,4 +1,4 @@
-import { ErrorCode, isInternalTopic, topicNameProblem, ZERO_UUID } from '@millrace/base'
+import { ErrorCode, isListedAsInternal, topicNameProblem, ZERO_UUID } from '@millrace/base'
 import type { ClusterImage, PartitionImage, TopicImage } from '@millrace/metadata'
 import { AUTHORIZED_OPERATIONS_OMITTED } from '@millrace/protocol'
 import type { DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse } from '@millrace/protocol'
@@ -76,7 +76,7 @@ class Page {
       errorCode: ErrorCode.NONE,
       name: topic.name,
       topicId: topic.id,
-      isInternal: isInternalTopic(topic.name),
+      isInternal: isListedAsInternal(topic.name),
       partitions: partitions.map((partition) => this.partitionResponse(partition)),
       topicAuthorizedOperations: TOPIC_OPERATIONS,
     }
@@ -104,7 +104,7 @@ function unknownTopic(name: string): TopicResponse {
     errorCode: isValidName ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : ErrorCode.INVALID_TOPIC_EXCEPTION,
     name,
     topicId: ZERO_UUID,
-    isInternal: isInternalTopic(name),
+    isInternal: isListedAsInternal(name),
     partitions: [],
     topicAuthorizedOperations: TOPIC_OPERATIONS,
   }

@@ -1,5 +1,20 @@
-import { ErrorCode, errorName, isInternalTopic, RateLimitedLog } from '@millrace/base'
-import { CreateTopicsApi, type CreateTopicsResponse } from '@millrace/protocol'
+import { originalReplicas } from '@millrace/metadata'
+import { mirrorSource } from '@millrace/settings'
+import {
+  ErrorCode,
+  errorName,
+  isInternalTopic,
+  RateLimitedLog,
+  scheduleTarget,
+  scheduleTargetProblem,
+  scheduleTopicConfigs,
+} from '@millrace/base'
+import {
+  CreateTopicsApi,
+  type CreateTopicsRequest,
+  type CreateTopicsResponse,
+  type MetadataRequest,
+} from '@millrace/protocol'
 import { decode, encodeToBytes } from '@millrace/codec'
 import { principalText } from '@millrace/security'
 import type { BrokerContext } from '@millrace/broker'
@@ -14,7 +29,7 @@ const TIMEOUT_MS = 10_000
 const MAX_TOPICS = 1000
 
 /**
- * Creates topics that a client asked for in a Metadata request (`auto.create.topics.enable`). The client retries until
+ * Creates topics that a client asked for in a Metadata request (`auto.create.topics.enable`), and schedule topics. The client retries until
  * they exist.
  */
 export class TopicCreation {
@@ -31,8 +46,17 @@ export class TopicCreation {
     this.log = new RateLimitedLog(broker.world.log, broker.world.clock)
   }
 
-  get enabled(): boolean {
-    return this.settings.broker('auto.create.topics.enable') === 'true'
+  /**
+   * Whether a request for a missing topic creates it. A schedule topic depends only on its target. Clients ask for it without `allowAutoTopicCreation`,
+   * because another broker would create an ordinary topic, which nobody serves.
+   */
+  applies(name: string, { allowAutoTopicCreation }: MetadataRequest): boolean {
+    const target = scheduleTarget(name)
+    if (target === null) return allowAutoTopicCreation && this.settings.broker('auto.create.topics.enable') === 'true'
+    const { image } = this.broker
+    // A mirror topic gets its schedule from the source cluster.
+    const isMirror = mirrorSource(image.configs({ kind: 'topic', name: target })) !== null
+    return scheduleTargetProblem(target) === null && image.topicByName(target) !== null && !isMirror
   }
 
   /**
@@ -42,6 +66,7 @@ export class TopicCreation {
    */
   errorFor(name: string): ErrorCode {
     if (isInternalTopic(name)) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    if (scheduleTarget(name) !== null) return ErrorCode.LEADER_NOT_AVAILABLE
     const replicationFactor = Number(this.settings.broker('default.replication.factor'))
     return replicationFactor > this.broker.image.brokers.size
       ? ErrorCode.INVALID_REPLICATION_FACTOR
@@ -61,14 +86,7 @@ export class TopicCreation {
       clientId: clientId ?? '',
       principal: principalText(connection.caller.principal),
       body: encodeToBytes(CreateTopicsApi.request, CREATE_TOPICS_VERSION, {
-        // -1 stands for the defaults of the brokers.
-        topics: created.map((name) => ({
-          name,
-          numPartitions: -1,
-          replicationFactor: -1,
-          assignments: [],
-          configs: [],
-        })),
+        topics: created.map((name) => this.newTopic(name)),
         timeoutMs: TIMEOUT_MS,
         validateOnly: false,
       }),
@@ -81,6 +99,26 @@ export class TopicCreation {
       this.logRefusals(response, clientId)
       this.changes?.report(exchange, createTopicsChanges({ topics: [] }, this.broker)(response))
     })
+  }
+
+  /** A schedule topic is as durable as its target. Other topics get the defaults of the brokers, for which -1 stands. */
+  private newTopic(name: string): CreateTopicsRequest['topics'][number] {
+    const target = scheduleTarget(name)
+    if (target === null) return { name, numPartitions: -1, replicationFactor: -1, assignments: [], configs: [] }
+    const { image } = this.broker
+    const first = image.topicByName(target)?.partitions[0]
+    const minInSync = image.configs({ kind: 'topic', name: target }).get('min.insync.replicas')
+    const configs = {
+      ...scheduleTopicConfigs(this.settings.topic(target).config.maxMessageBytes),
+      ...(minInSync !== undefined && { 'min.insync.replicas': minInSync }),
+    }
+    return {
+      name,
+      numPartitions: 1,
+      replicationFactor: first === undefined ? -1 : originalReplicas(first).length,
+      assignments: [],
+      configs: Object.entries(configs).map(([key, value]) => ({ name: key, value })),
+    }
   }
 
   /** The client does not learn the reason: it gets LEADER_NOT_AVAILABLE, and retries. */

@@ -1,4 +1,4 @@
-import { ErrorCode, LIMITS } from '@millrace/base'
+import { ErrorCode, LIMITS, scheduleTarget } from '@millrace/base'
 import type { Codec, Done, IoError } from '@millrace/base'
 import {
   assembleBatch,
@@ -19,12 +19,14 @@ import {
   maxTimestamp,
   readBatchOptions,
   recordCount,
+  RecordReader,
   recordsSection,
   setMaxTimestamp,
 } from '@millrace/records'
 import type { HandlerDeps } from '../handler-deps.ts'
 import type { TopicSettings } from '../settings/effective-settings.ts'
 import type { ProducePartition } from './produce-partition.ts'
+import { checkScheduledRecords } from './schedule-checks.ts'
 
 /** What the validation needs to know about the request. */
 export interface ProduceInfo {
@@ -131,6 +133,7 @@ export class BatchValidator {
       partition.fail(result.error, result.message, result.recordErrors ?? null)
       return false
     }
+    if (!this.checkSchedule(produced, records)) return false
     // Kafka corrects the header too, because the time index is built from it.
     if (topic.limits.timestampType === 'CreateTime' && maxTimestamp(batch, 0) !== result.maxTimestamp)
       setMaxTimestamp(batch, 0, result.maxTimestamp)
@@ -139,6 +142,15 @@ export class BatchValidator {
     if (stored !== current) return this.recompress(produced, records, stored)
     accept(partition, batch, topic)
     return false
+  }
+
+  /** Returns false if the partition has failed. */
+  private checkSchedule({ partition, batch }: ProducedBatch, records: Uint8Array): boolean {
+    const target = scheduleTarget(partition.topic)
+    if (target === null) return true
+    const result = checkScheduledRecords(this.deps, { target, partition }, new RecordReader(batch, 0, records))
+    if ('message' in result) partition.fail(result.error, result.message, result.recordErrors ?? null)
+    return result.error === ErrorCode.NONE
   }
 
   /** Returns true if this continues on another thread. */

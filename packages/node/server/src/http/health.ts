@@ -20,6 +20,7 @@ export interface HealthReason {
     | 'console'
     | 'bucket'
     | 'migration'
+    | 'scheduler'
   readonly message: string
 }
 

@@ -1,4 +1,4 @@
-import { type Address, ErrorCode, MillraceError, ZERO_UUID } from '@millrace/base'
+import { type Address, ErrorCode, MillraceError, scheduleTarget, ZERO_UUID } from '@millrace/base'
 import type { Api } from '@millrace/protocol'
 import { closingSignal } from '../closing.ts'
 import { ConnectionError, KafkaError } from '../errors.ts'
@@ -74,9 +74,20 @@ export class Cluster {
       const found = this.topics.get(name)
       if (found !== undefined) return found
       deadline ??= this.world.now() + UNKNOWN_TOPIC_TIMEOUT_MS
-      const error = new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${name}`, 'the topic does not exist')
+      const error = this.missingTopicError(name)
       throw this.world.now() < deadline ? error : Object.assign(error, { retriable: false })
     })
+  }
+
+  /** A schedule topic exists only if its target does, and a scheduler has created it. */
+  private missingTopicError(name: string): KafkaError {
+    const code = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    const target = scheduleTarget(name)
+    if (target === null || this.missingForMs(target) > 0)
+      return new KafkaError(code, `topic ${target ?? name}`, 'the topic does not exist')
+    const error = new KafkaError(code, `topic ${target}`, `no scheduler serves it: there is no topic ${name}`)
+    const fix = `On Apache Kafka, run: millrace scheduler ${target}. On Millrace, upgrade all nodes, and promote a mirror topic first.`
+    return Object.assign(error, { fix })
   }
 
   /** The same. If the topic does not exist, a cluster with `auto.create.topics.enable` creates it. */

@@ -81,12 +81,17 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
     return this.loop.records()
   }
 
-  /** Returns the same records in batches, each of one partition, which is faster. Use it instead of iterating the consumer. */
-  batches(): AsyncIterable<readonly ConsumedRecord<K, V>[]> {
+  /**
+   * Returns the same records in batches, each of one partition, which is faster. Use it instead of iterating the consumer. With `includeEmpty`, an empty
+   * batch reports that `position` has passed transaction markers or aborted records.
+   */
+  batches({ includeEmpty = false }: { readonly includeEmpty?: boolean } = {}): AsyncIterable<
+    readonly ConsumedRecord<K, V>[]
+  > {
     return {
       [Symbol.asyncIterator]: () => {
         this.iterateOnce()
-        return this.loop.batches()
+        return this.loop.batches({ includeEmpty })
       },
     }
   }

@@ -44,13 +44,17 @@ export class RecordLoop<K, V> {
 
   /**
    * A batch ends before a record that cannot be decoded, so that record has its turn after the earlier ones are handled, as in a loop over records. With
-   * `yieldsSkipped`, it becomes an empty batch once `onUndecodable` has handled it, so that a transaction can commit its offset.
+   * `yieldsSkipped`, it becomes an empty batch once `onUndecodable` has handled it, so that a transaction can commit its offset. With
+   * `includeEmpty`, so do offsets without records, if nothing follows them.
    */
-  batches({ yieldsSkipped = false } = {}): AsyncIterator<Batch<K, V>, undefined> {
-    this.deps.fetchLoop.scheduler.mode = { records: Number.POSITIVE_INFINITY, order: 'loop' }
+  batches({ yieldsSkipped = false, includeEmpty = false } = {}): AsyncIterator<Batch<K, V>, undefined> {
+    let hasAdvanced = false
+    const skipped = (): void => void (hasAdvanced = includeEmpty)
+    this.deps.fetchLoop.scheduler.mode = { records: Number.POSITIVE_INFINITY, order: 'loop', skipped }
     return this.iterate(() => {
+      hasAdvanced = false
       const task = this.nextTask()
-      if (task === null) return null
+      if (task === null) return hasAdvanced ? [] : null
       const records = this.decodeBatch(task)
       if (!(records instanceof DecodingError)) return this.deliver(task, records)
       return this.skip(task, records, yieldsSkipped ? [] : null)

@@ -25,6 +25,7 @@ import {
   type RunBatchesOptions,
   type RunOptions,
 } from './handling/options.ts'
+import { DelayedRetries } from './handling/delayed-retries.ts'
 import { type BatchHandler, runBatches } from './handling/run-batches.ts'
 import { runHandler } from './handling/run-handler.ts'
 import { handleInTransactions, type TransactionHandler } from './handling/run-in-transactions.ts'
@@ -189,10 +190,12 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     const [options, handler] = typeof first === 'function' ? [{}, first] : [first, second as RecordHandler<K, V>]
     check('consumer.run', RUN_OPTIONS, options)
     check('consumer.run', HANDLER, { handler })
-    this.begin('run', options.deadLetter)
-    this.shutdown.follow(options.signal)
     const { cluster, fetchLoop, decoder, stopped: signal, fail, rethrow: close } = this
-    await runHandler({ cluster, group: this.settings.group, fetchLoop, decoder, signal, fail, close }, options, handler)
+    const { group, commit } = this.settings
+    const retries = DelayedRetries.of({ cluster, group, signal, commit }, options.retry)
+    this.begin('run', options.deadLetter, retries)
+    this.shutdown.follow(options.signal)
+    await runHandler({ cluster, group, fetchLoop, decoder, retries, signal, fail, close }, options, handler)
   }
 
   /**
@@ -317,13 +320,13 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     return new FetchLoop({ cluster, pool, decoder, signal: shutdown.stopped, fail, group }, fetchSettings)
   }
 
-  private begin(mode: Mode, deadLetter?: string): void {
+  private begin(mode: Mode, deadLetter?: string, retries: DelayedRetries | null = null): void {
     if (this.mode !== null)
       throw refusal('This consumer has already been started.', 'Create another consumer of the same group.')
     this.mode = mode
     if (mode === 'transactions') this.settings.commit = 'manual'
     if (this.stopped.aborted) return
-    this.join(deadLetter).catch((error: unknown) => {
+    this.join(deadLetter, retries).catch((error: unknown) => {
       if (!this.stopped.aborted) this.fail(error)
     })
     if (this.settings.from !== 'earliest' && this.settings.commitStart) void this.partitions.commitStartOffsets()
@@ -333,9 +336,10 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     void followLag(this.cluster, () => this.fetchLoop.owned, lagOptions)
   }
 
-  private async join(deadLetter?: string): Promise<void> {
+  private async join(deadLetter: string | undefined, retries: DelayedRetries | null): Promise<void> {
+    const given = retries === null ? this.settings.topics : await retries.prepare(this.settings.topics)
     // A consumer that read its own dead letters would write each of them again, until the disks are full.
-    const subscribed = new SubscribedTopics(this.cluster, this.settings.topics, (topic) => topic === deadLetter)
+    const subscribed = new SubscribedTopics(this.cluster, given, (topic) => topic === deadLetter)
     await subscribed.checkAccess(this.settings.group, this.stopped)
     const topics = await subscribed.names()
     await this.groupStart.recordPartitions(topics, this.stopped)

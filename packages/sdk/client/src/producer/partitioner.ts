@@ -50,6 +50,12 @@ export class PartitionChooser<K, V> {
       typeof partitioner === 'string' && partitioner !== 'round-robin' ? KEY_HASHES[partitioner] : KEY_HASHES.murmur2
   }
 
+  /** Null if the partitioner is not a hash of the key. */
+  get hashName(): keyof typeof KEY_HASHES | null {
+    const { partitioner } = this
+    return typeof partitioner === 'function' || partitioner === 'round-robin' ? null : partitioner
+  }
+
   /** Throws `MillraceError` if the application's own function throws. */
   choose(record: ProducerRecord, topic: TopicMetadata): number {
     const { partitioner } = this

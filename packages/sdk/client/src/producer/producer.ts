@@ -5,8 +5,8 @@ import { type Cluster, requireCluster } from '../cluster/cluster.ts'
 import { AbortError, ClosedError, sendError } from '../errors.ts'
 import { check, HANDLER, validOrDefaults } from '../options.ts'
 import { RecordEncoder } from '../records/encoder.ts'
-import { checkLimits, isRecord, isRecordOfAnyType, recordKind, RECORDS } from '../records/record-checks.ts'
-import type { Data, ProducerRecord, SentRecord } from '../records/record.ts'
+import { checkLimits, RECORDS, RecordValidator } from '../records/record-checks.ts'
+import type { Cancellation, Data, ProducerRecord, SentRecord } from '../records/record.ts'
 import type { Tracing } from '../telemetry/tracing.ts'
 import type { ClientWorld } from '../world.ts'
 import { AbortableRecords } from './abortable-records.ts'
@@ -24,6 +24,7 @@ import {
 import { AllOutcomes, type DeliveryReport, OneOutcome, ReportedOutcome } from './outcomes.ts'
 import type { PartitionLog } from './partition-queue.ts'
 import { PartitionChooser } from './partitioner.ts'
+import { cancellationRecord, isScheduled, Scheduling } from './scheduling.ts'
 import { ProducerSender } from './sender.ts'
 import { ProducerStream, type ProducerStreamOptions, STREAM_OPTIONS } from './stream.ts'
 import type { Transaction } from './transactions/transaction.ts'
@@ -58,7 +59,8 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   private readonly intake: ProducerIntake
   /** Null if the producer has no formats. */
   private readonly encoder: RecordEncoder<K, V> | null
-  private readonly recordKind: ReturnType<typeof recordKind>
+  private readonly validator: RecordValidator
+  private readonly scheduling: Scheduling
   private readonly onDelivery: ((report: DeliveryReport<K, V>) => void) | null
   private readonly abortable = new AbortableRecords((record, signal) =>
     this.intake.withdraw(record, new AbortError('the record was not sent', signal)),
@@ -71,8 +73,6 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   private closed: Promise<void> | null = null
   /** A copy of `signal.aborted`, which is too slow to read for every record. */
   private ended = false
-  /** Property names are checked only for the first record, because an application uses the same names for all. */
-  private namesChecked = false
   /** The time of the `sendAll` that is adding its records. Reading both clocks for each record would take a tenth of its time. */
   private moment: { readonly now: number; readonly date: number } | null = null
 
@@ -84,7 +84,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     const { flushes, settings } = this
     const { key, value, partitioner = 'murmur2', onDelivery = null, mayWrite = () => true } = options
     this.encoder = key === undefined && value === undefined ? null : new RecordEncoder(options)
-    this.recordKind = recordKind(options)
+    this.validator = new RecordValidator(options)
     this.onDelivery = onDelivery
     this.tracing = cluster.options.tracing
     this.injectsContext = options.injectTraceContext ?? true
@@ -106,6 +106,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
       sender.hasOpenBatch(topic, partition),
     )
     this.sender = sender
+    this.scheduling = new Scheduling({ cluster, chooser, signal })
     this.intake = new ProducerIntake({
       cluster,
       sender,
@@ -134,6 +135,11 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
    */
   sendAll(records: readonly ProducerRecord<K, V>[], options?: SendOptions): Promise<readonly SentRecord[]> {
     return this.transactions === null ? this.sendMany(records, options) : Promise.reject(outsideOfTransaction())
+  }
+
+  /** Cancels a scheduled record. If this resolves before the due time, the record is never delivered. An ID that is not waiting is ignored. */
+  async cancel(cancellation: Cancellation, options?: SendOptions): Promise<void> {
+    await this.send(cancellationRecord(cancellation), options)
   }
 
   /**
@@ -340,10 +346,10 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     let encoded: ProducerRecord | Promise<ProducerRecord | Error>
     try {
       if (this.closed !== null || this.ended) throw new ClosedError('the producer was closed')
-      const isValid = this.encoder === null ? isRecord(record as ProducerRecord) : isRecordOfAnyType(record)
-      if (!this.namesChecked || !isValid) this.checkThoroughly(record)
+      this.validator.check(record)
       if (this.tracing !== null) [record, waiter] = this.tracing.send(record, waiter, { injects: this.injectsContext })
       encoded = this.encode(record)
+      if (isScheduled(record)) encoded = this.scheduling.wrap(record, encoded)
     } catch (error) {
       waiter.failed(index, sendError(error as Error, false))
       return null
@@ -352,8 +358,10 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     const date = this.moment?.date ?? this.world.wallMs()
     const deadline = now + this.settings.deliveryTimeoutMs
     const { epoch } = this.flushes
-    const encoding = this.encoder !== null && encoded instanceof Promise ? encoded : null
-    const known = (encoding === null ? encoded : record) as ProducerRecord
+    const encoding = encoded instanceof Promise ? encoded : null
+    const known = (
+      encoding === null ? encoded : isScheduled(record) ? Scheduling.placeholder(record) : record
+    ) as ProducerRecord
     const accepted = { record: known, waiter, index, epoch, date, deadline, track, delivery }
     this.intake.add(accepted, now, encoding)
     return accepted
@@ -364,16 +372,6 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     if (this.encoder !== null) return this.encoder.encode(record)
     checkLimits(record as ProducerRecord)
     return record as ProducerRecord
-  }
-
-  /** Throws a `TypeError` that describes what is wrong with a record. */
-  private checkThoroughly(record: ProducerRecord<K, V>): void {
-    try {
-      check('producer.send', this.recordKind, record)
-    } catch (error) {
-      throw new TypeError((error as Error).message, { cause: error })
-    }
-    this.namesChecked = true
   }
 }
 

@@ -1,15 +1,17 @@
 import { isFinal } from '../errors.ts'
 import { DeadLetterWriter, type HandlerFailure } from '../group/handling/dead-letters.ts'
+import { DelayedRetries } from '../group/handling/delayed-retries.ts'
 import { type RecordHandler, RETRY_DEFAULTS } from '../group/handling/options.ts'
 import { observedHandler, type RunDeps } from '../group/handling/run-handler.ts'
 import { withDefaults } from '../options.ts'
+import { readRetried, type Retried } from '../records/retried.ts'
 import { backoff } from '../retry.ts'
 import { findAuthorizationError, isAccessError } from '../security/authorization-error.ts'
 import { describeThrown } from '../thrown.ts'
 import { sleep } from '../world.ts'
 import type { ShareGroupConfig } from './group-config.ts'
 import type { Job } from './job.ts'
-import type { Acknowledgement, QueueRunOptions } from './options.ts'
+import type { Acknowledgement, QueueOptions, QueueRunOptions } from './options.ts'
 
 export interface AttemptDeps<K, V> extends Pick<RunDeps<K, V>, 'cluster' | 'group' | 'decoder' | 'signal'> {
   readonly config: Pick<ShareGroupConfig, 'deliveryLimit' | 'isLimitKnown' | 'deadLetterTopic'>
@@ -18,7 +20,7 @@ export interface AttemptDeps<K, V> extends Pick<RunDeps<K, V>, 'cluster' | 'grou
 /** An acknowledgement, or what to do after a delay: retry the record, or only its dead letter. */
 export type Verdict = Acknowledgement['type'] | { readonly delayMs: number; readonly next: 'retry' | 'dead letter' }
 
-const DEAD_LETTER_RETRY_MS = 5_000
+const WRITE_RETRY_MS = 5_000
 const ACCESS_RETRY = { backoffMs: 1_000, backoffMaxMs: 10_000 }
 const MAX_WARNINGS = 100
 
@@ -33,6 +35,7 @@ export class Attempts<K, V> {
   private readonly retry: typeof RETRY_DEFAULTS
   private readonly handler: RecordHandler
   private readonly deadLetters: DeadLetterWriter | null
+  private readonly retries: DelayedRetries | null
   private isFormatWaiting = false
   /** The denials that were reported since a job last recovered from one. */
   private readonly warned = new Set<string>()
@@ -40,14 +43,16 @@ export class Attempts<K, V> {
   constructor(deps: AttemptDeps<K, V>, options: QueueRunOptions, handler: RecordHandler<K, V>) {
     const { deadLetter: topic, retry = {} } = options
     this.deps = deps
+    this.retries = DelayedRetries.of(deps, retry)
     this.retry = withDefaults(RETRY_DEFAULTS, retry)
     this.handler = observedHandler(deps, handler)
     this.deadLetters = topic === undefined ? null : new DeadLetterWriter({ ...deps, topic })
   }
 
-  /** See `DeadLetterWriter.check`. */
-  async check(): Promise<void> {
+  /** Checks the topics for dead letters and retries, and returns the topics to subscribe to. */
+  async prepare(topics: QueueOptions['topics']): Promise<QueueOptions['topics']> {
     await this.deadLetters?.check()
+    return (await this.retries?.prepare(topics)) ?? topics
   }
 
   /** Whether the record goes to `deadLetter` without a call of the handler. */
@@ -62,10 +67,11 @@ export class Attempts<K, V> {
     const loading = decoder.prepare([job.record], cluster.options.retryTimeoutMs)
     if (loading !== undefined && !(await this.awaitFormats(job, loading))) return 'release'
     const { counts } = cluster.options.telemetry
+    const retried = this.retried(job)
     for (let denials = 0; ; denials++)
       try {
-        await this.handler(job.record, {
-          attempt: job.attempt,
+        await this.handler(retried.record, {
+          attempt: retried.failures + 1,
           get signal() {
             return job.signal
           },
@@ -98,7 +104,11 @@ export class Attempts<K, V> {
   }
 
   async close(): Promise<void> {
-    await this.deadLetters?.close()
+    await Promise.all([this.deadLetters?.close(), this.retries?.close()])
+  }
+
+  private retried({ record, attempt }: Job): Retried {
+    return this.retries === null ? { record, failures: attempt - 1 } : readRetried(record)
   }
 
   /** A record is a suspect at the last two deliveries that reach the handler, but never at its first. */
@@ -131,16 +141,31 @@ export class Attempts<K, V> {
     const { attempts, delayMs: backoffMs, maxDelayMs: backoffMaxMs } = this.retry
     // The failure may be caused by the shutdown.
     if (signal.aborted && this.mayRelease(job)) return 'release'
+    if (this.retries !== null) return this.retryLater(this.retries, job, error)
     if (job.attempt >= attempts || isFinal(error)) return this.giveUp(job, { error, attempts: job.attempt })
     const delayMs = backoff({ world: cluster.world, backoffMs, backoffMaxMs }, job.attempt - 1)
     return { delayMs, next: 'retry' }
+  }
+
+  /** A record whose retry cannot be scheduled stays with the broker, and its failure is not counted. */
+  private async retryLater(retries: DelayedRetries, job: Job, error: unknown): Promise<Verdict> {
+    const { cluster, group, signal } = this.deps
+    const retried = this.retried(job)
+    try {
+      if (!isFinal(error) && (await retries.schedule(retried))) return 'accept'
+    } catch (cause) {
+      const problem = `group ${group}: the retry of ${job.name} cannot be scheduled, so it is attempted again soon: ${String(cause)}`
+      if (!signal.aborted && job.attempt === 1) cluster.world.warn('MILLRACE_RETRY_WAITS', problem)
+      return { delayMs: WRITE_RETRY_MS, next: 'retry' }
+    }
+    return this.giveUp(job, { error, attempts: retried.failures + 1 })
   }
 
   /** A record in `deadLetter` is accepted, because a reject would also put it into the dead letter topic of the group. */
   private async giveUp(job: Job, failure: HandlerFailure): Promise<Verdict> {
     if (this.deadLetters === null) return this.reject(job, failure)
     try {
-      await this.deadLetters.write(job.record, failure)
+      await this.deadLetters.write(this.retried(job).record, failure)
       return 'accept'
     } catch (error) {
       return this.keep(job, failure, error)
@@ -156,7 +181,7 @@ export class Attempts<K, V> {
         `group ${group}: the dead letter of ${job.name} cannot be written. The worker keeps the record and retries. Repair the deadLetter topic before you restart the worker, because each restart uses up a delivery. ${String(error)}`,
       )
     job.failure = failure
-    return { delayMs: DEAD_LETTER_RETRY_MS, next: 'dead letter' }
+    return { delayMs: WRITE_RETRY_MS, next: 'dead letter' }
   }
 
   private reject(job: Job, { error, attempts }: HandlerFailure): Verdict {

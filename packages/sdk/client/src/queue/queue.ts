@@ -158,10 +158,9 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     const { stopped } = this.ending
     // A worker that read its own dead letters would write each of them again, until the disks are full.
     const isOwn = (topic: string): boolean => topic === deadLetter || topic === config.deadLetterTopic
-    const subscribed = new SubscribedTopics(this.cluster, this.options.topics, isOwn)
     await member.check()
+    const subscribed = new SubscribedTopics(this.cluster, await attempts.prepare(this.options.topics), isOwn)
     await subscribed.checkAccess(this.options.group, stopped)
-    await attempts.check()
     // This precedes `config.start`, so that a denial names the one ACL that suffices for both.
     await this.earliest?.prepare(subscribed)
     await config.start()

@@ -1,10 +1,11 @@
-import { argument, errorMessage } from '@millrace/base'
+import { argument, errorMessage, isRetryTopic } from '@millrace/base'
 import { isFinal } from '../errors.ts'
 import { callback } from '../options.ts'
 import { withDeadline, type RetryPolicy, withRetries } from '../retry.ts'
 import { isAccessError } from '../security/authorization-error.ts'
 import { DECODER, DecodingError, type Format, type FormatContext, type RecordFormats } from './formats.ts'
 import type { ConsumedRecord } from './record.ts'
+import { readRetried } from './retried.ts'
 
 const { optional } = argument
 
@@ -153,7 +154,8 @@ function retriable(error: unknown): unknown {
   return Object.assign(new Error(message, { cause: error }), { retriable: true })
 }
 
-function formatContext({ topic, headers }: ConsumedRecord, part: Part): FormatContext {
+function formatContext(record: ConsumedRecord, part: Part): FormatContext {
+  const { topic, headers } = isRetryTopic(record.topic) ? readRetried(record).record : record
   return headers.length === 0 ? { topic, part } : { topic, part, headers }
 }
 

@@ -1,6 +1,6 @@
 import { argument, ErrorCode } from '@millrace/base'
 import { KafkaError } from '../errors.ts'
-import { topicName } from '../options.ts'
+import { check, topicName } from '../options.ts'
 import { isData, type ProducerHeaders, type ProducerRecord, type RecordHeader } from './record.ts'
 
 const { listOf, objectOf, optional, orNull, text, recordOf } = argument
@@ -9,14 +9,14 @@ const { listOf, objectOf, optional, orNull, text, recordOf } = argument
 const MAX_RECORD_BYTES = 100 * 1024 * 1024
 
 /** A fast check for every record. `recordKind` checks the same, and describes what is wrong. */
-export function isRecord(record: ProducerRecord): boolean {
+function isRecord(record: ProducerRecord): boolean {
   if (!isRecordOfAnyType(record)) return false
   const { key = null, value } = record
   return (key === null || isData(key)) && (value === null || isData(value))
 }
 
 /** The same for a record whose key and value are checked by formats. */
-export function isRecordOfAnyType(record: ProducerRecord<unknown, unknown>): boolean {
+function isRecordOfAnyType(record: ProducerRecord<unknown, unknown>): boolean {
   if (typeof record !== 'object' || record === null) return false
   const { topic, value, headers } = record
   return (
@@ -65,7 +65,7 @@ const anything: argument.Validator = { expected: 'a value', fits: () => true }
 const anythingGiven: argument.Validator = { expected: 'a value or null', fits: (value) => value !== undefined }
 
 /** The records of a producer with these formats. A part with a format can have any type, which the format checks. */
-export function recordKind(formats: { readonly key?: unknown; readonly value?: unknown }): argument.Validator {
+function recordKind(formats: { readonly key?: unknown; readonly value?: unknown }): argument.Validator {
   return objectOf<ProducerRecord>(
     "a record, as in { topic: 'orders', value: 'x' }",
     {
@@ -76,6 +76,9 @@ export function recordKind(formats: { readonly key?: unknown; readonly value?: u
       // Their values are checked when the topic is known.
       partition: optional(anything),
       timestamp: optional(anything),
+      deliverAt: optional(anything),
+      deliverAfter: optional(anything),
+      scheduleId: optional(anything),
     },
     {
       open: true,
@@ -84,9 +87,34 @@ export function recordKind(formats: { readonly key?: unknown; readonly value?: u
         message: 'use value',
         msg: 'use value',
         payload: 'use value',
+        delay: 'use deliverAfter',
       },
     },
   )
+}
+
+/** Checks the types of a producer's records. */
+export class RecordValidator {
+  private readonly kind: argument.Validator
+  private readonly hasFormats: boolean
+  /** Property names are checked only for the first record, because an application uses the same names for all. */
+  private namesChecked = false
+
+  constructor(formats: { readonly key?: unknown; readonly value?: unknown }) {
+    this.kind = recordKind(formats)
+    this.hasFormats = formats.key !== undefined || formats.value !== undefined
+  }
+
+  /** Throws a `TypeError` that describes what is wrong with a record. */
+  check(record: ProducerRecord<unknown, unknown>): void {
+    if (this.namesChecked && (this.hasFormats ? isRecordOfAnyType(record) : isRecord(record as ProducerRecord))) return
+    try {
+      check('producer.send', this.kind, record)
+    } catch (error) {
+      throw new TypeError((error as Error).message, { cause: error })
+    }
+    this.namesChecked = true
+  }
 }
 
 /** The records themselves are checked one by one. */

@@ -23,11 +23,26 @@ export interface ProducerRecord<K = Data, V = Data> {
   readonly headers?: ProducerHeaders
   /** Default: chosen by the `partitioner` of the producer. */
   readonly partition?: number
-  /** Milliseconds since the Unix epoch. Default: now. */
+  /** Milliseconds since the Unix epoch. Default: now, or the time of the delivery for a scheduled record. */
   readonly timestamp?: number
+  /** Schedules the record: it is written to `topic` at this time, at most 366 days from now. A number is in milliseconds since the Unix epoch. */
+  readonly deliverAt?: Date | number | undefined
+  /** The same with a delay, such as `'30m'`. */
+  readonly deliverAfter?: Duration | undefined
+  /** Names a scheduled record within its topic, in up to 255 bytes. A later record with this ID replaces it, and `cancel` removes it. */
+  readonly scheduleId?: string | undefined
 }
 
-/** The position of a written record. */
+/** A duration in milliseconds, or with a unit, such as `90s`, `10m`, `12h` or `7d`. */
+export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`
+
+/** Names a scheduled record. */
+export interface Cancellation {
+  readonly topic: string
+  readonly scheduleId: string
+}
+
+/** The position of a written record. For a scheduled one, that in its schedule topic. */
 export interface SentRecord {
   readonly topic: string
   readonly partition: number

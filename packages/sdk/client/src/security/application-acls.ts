@@ -11,6 +11,7 @@ export type ApplicationKind =
   | 'consumer'
   | 'queue'
   | 'send-back'
+  | 'scheduler'
   | 'streams'
   | 'connector'
   | 'source-connector'
@@ -36,6 +37,8 @@ export interface Application {
   readonly group?: string
   readonly transactionalId?: string
   readonly deadLetterTopic?: string
+  /** The topic of `retry.delays`, which `retryTopic(group)` returns. */
+  readonly retryTopic?: string
   /** The name of a streams application or a connector. */
   readonly name?: string
 }
@@ -59,6 +62,7 @@ interface Row {
 const CLUSTER = 'kafka-cluster'
 const OUTPUTS: Grant = ['topic', '{outputs}', ['write'], 'Results']
 const DEAD_LETTERS: Grant = ['topic', '{deadLetterTopic}', ['write'], 'Dead letters']
+const RETRIES: Grant = ['topic', '{retryTopic}', ['create', 'read', 'write'], 'Delayed retries']
 const TRANSACTIONS: Grant = ['transactional-id', '{transactionalId}', ['write'], 'Transactions']
 const SOURCE: Grant = ['topic', '{outputs}', ['create', 'write'], 'The output of a source']
 const SINK: readonly Grant[] = [
@@ -87,6 +91,7 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
       ['group', '{group}', ['read'], 'Membership and offsets'],
       OUTPUTS,
       DEAD_LETTERS,
+      RETRIES,
       TRANSACTIONS,
     ],
   },
@@ -99,6 +104,7 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
       ['group', '{group}', ['alter-configs'], 'The start position, and reading the delivery limit'],
       OUTPUTS,
       DEAD_LETTERS,
+      RETRIES,
     ],
   },
   'send-back': {
@@ -114,6 +120,18 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
       ],
       ['topic', '{topics}', ['write', 'describe-configs'], 'The records that are sent back, and their limits'],
       ['transactional-id', '{deadLetterTopic}.sent-back.*', ['write'], 'Transactions'],
+    ],
+  },
+  scheduler: {
+    description: '`millrace scheduler`, on Apache Kafka',
+    required: ['topics'],
+    grants: [
+      ['topic', '{topics}', ['write', 'describe-configs'], 'Due records, and their limits'],
+      ['topic', '__scheduled.{topics}', ['create', 'read', 'write', 'describe-configs'], 'Waiting records'],
+      ['topic', '__undeliverable.{topics}', ['create', 'write'], 'Dead letters'],
+      ['transactional-id', '__scheduled.{topics}', ['write'], 'Transactions'],
+      ['group', 'millrace-scheduler', ['read'], 'Sharing the topics among schedulers'],
+      ['cluster', CLUSTER, ['describe'], 'Checking who may schedule'],
     ],
   },
   streams: {
@@ -202,6 +220,7 @@ const PARAMETERS: Readonly<Record<Parameter, argument.Validator>> = {
   group: optional(nonEmpty),
   transactionalId: optional(nonEmpty),
   deadLetterTopic: optional(nonEmpty),
+  retryTopic: optional(nonEmpty),
   name: optional(nonEmpty),
 }
 const APPLICATION = objectOf<Application>(

@@ -1,4 +1,4 @@
-import { commandText, ErrorCode } from '@millrace/base'
+import { commandText, ErrorCode, scheduleTarget } from '@millrace/base'
 import { BatchError, KafkaError } from '../errors.ts'
 import { CertificateError } from './certificate-error.ts'
 
@@ -51,7 +51,8 @@ export class AuthorizationError extends KafkaError {
   readonly #what: string
   readonly #denial: Denial
 
-  constructor(what: string, denial: Denial) {
+  constructor(what: string, given: Denial) {
+    const denial = withTargets(given)
     const { principal, resourceType, resourceNames, operation } = denial
     super(DENIAL_CODES[resourceType], what, explanation(denial))
     this.principal = principal
@@ -72,6 +73,13 @@ export class AuthorizationError extends KafkaError {
   needing(operation: MissingPermission['operation']): AuthorizationError {
     return this.#denial.operation === 'describe' ? this.with({ operation }) : this
   }
+}
+
+/** Millrace applies the ACLs of its target to a schedule topic. On Apache Kafka, both need them. */
+function withTargets(denial: Denial): Denial {
+  if (denial.resourceType !== 'topic') return denial
+  const names = denial.resourceNames.flatMap((name) => [scheduleTarget(name) ?? name, name])
+  return { ...denial, resourceNames: [...new Set(names)] }
 }
 
 /** Applies `AuthorizationError.needing`, and returns other errors as they are. */

@@ -1,13 +1,15 @@
+import { MAX_DELAY_MS } from '@millrace/records'
 import { argument } from '@millrace/base'
 import { abortSignal, callback, topicName } from '../../options.ts'
-import type { ConsumedRecord } from '../../records/record.ts'
+import { delayMs } from '../../producer/scheduling.ts'
+import type { ConsumedRecord, Duration } from '../../records/record.ts'
 import type { TopicPartition } from '../../records/topic-partition.ts'
 
-const { numberAtLeast, objectOf, oneOf, optional, integerAtLeast } = argument
+const { listOf, numberAtLeast, objectOf, oneOf, optional, integerAtLeast } = argument
 
 /** The context that a handler receives with each record. */
 export interface HandlerContext {
-  /** 1 for the first attempt. In a group consumer it is reset when another member, or this one after a restart, gets the record. In a queue it counts the deliveries to all workers. */
+  /** 1 for the first attempt. In a group consumer it is reset when another member, or this one after a restart, gets the record. In a queue it counts the deliveries to all workers. With `retry.delays` it counts the failures, in both. */
   readonly attempt: number
   /**
    * Aborted when the result will be ignored, because the partition was assigned to another member, a queue has lost the record's lock, or the `close()` timeout has expired. The record is redelivered,
@@ -35,6 +37,11 @@ export interface RetryOptions {
   readonly delayMs?: number
   /** Default 1 minute. */
   readonly maxDelayMs?: number
+  /**
+   * Instead of the other options: the wait before each further attempt, such as `['10s', '5m', '1h']`. The record waits in the cluster, so it holds no
+   * worker, lock or partition, and later records overtake it. Only for `run`.
+   */
+  readonly delays?: readonly Duration[]
 }
 
 export interface RunOptions {
@@ -58,6 +65,11 @@ export interface RunOptions {
 
 export const RETRY_DEFAULTS = { attempts: 5, delayMs: 1_000, maxDelayMs: 60_000 }
 
+const DELAY: argument.Validator = {
+  expected: "milliseconds or a duration such as '5m', of at most 366 days",
+  fits: (value) => delayMs(value) <= MAX_DELAY_MS,
+}
+
 /** The options of `run` that group consumers and queues share. */
 export const RUN_FIELDS = {
   concurrency: optional(integerAtLeast(1)),
@@ -68,6 +80,7 @@ export const RUN_FIELDS = {
         attempts: optional(numberAtLeast(1)),
         delayMs: optional(numberAtLeast(0)),
         maxDelayMs: optional(numberAtLeast(0)),
+        delays: optional(listOf(DELAY, "a list such as ['10s', '5m']")),
       },
       {
         instead: {
@@ -104,7 +117,7 @@ export interface RunBatchesOptions extends Pick<RunOptions, 'signal'> {
   /** With `auto`, the default, a handler that returns has handled its whole batch. With `manual`, records that it has not marked are delivered again. */
   readonly mark?: 'auto' | 'manual'
   /** Delivers the unmarked records again when the handler fails. Other partitions continue meanwhile. Default: one attempt. */
-  readonly retry?: RetryOptions | RetryDelay
+  readonly retry?: Omit<RetryOptions, 'delays'> | RetryDelay
   /** Called when the position has advanced without a batch, which may be how it reaches the end. It is not awaited, but an error stops the consumer. */
   readonly onSkipped?: (skipped: SkippedOffsets) => unknown
 }
@@ -114,7 +127,11 @@ export const RUN_BATCHES_OPTIONS = objectOf<RunBatchesOptions>(
   {
     concurrency: RUN_FIELDS.concurrency,
     mark: optional(oneOf('auto', 'manual')),
-    retry: RUN_FIELDS.retry,
+    retry: optional({
+      ...RUN_FIELDS.retry,
+      expected: 'an object such as { attempts: 5 }, without delays, which need consumer.run',
+      fits: (value) => RUN_FIELDS.retry.fits(value) && (value as RetryOptions | undefined)?.delays === undefined,
+    }),
     onSkipped: optional(callback),
     signal: RUN_FIELDS.signal,
   },

@@ -6,10 +6,12 @@ import { withDefaults } from '../../options.ts'
 import type { RecordDecoder } from '../../records/decoder.ts'
 import { DecodingError } from '../../records/formats.ts'
 import type { ConsumedRecord } from '../../records/record.ts'
+import { readRetried, type Retried } from '../../records/retried.ts'
 import { backoff } from '../../retry.ts'
 import { isAccessError } from '../../security/authorization-error.ts'
 import { HANDLED } from '../../telemetry/telemetry.ts'
 import { DeadLetterWriter } from './dead-letters.ts'
+import type { DelayedRetries } from './delayed-retries.ts'
 import { type HandlerContext, type RecordHandler, RETRY_DEFAULTS, type RunOptions } from './options.ts'
 
 /** What a run shares with its consumer. */
@@ -30,11 +32,11 @@ const AWAIT_EARLIER = { backoffMs: 10, backoffMaxMs: 1_000 }
 
 /** Calls a handler for the tasks of a fetch loop, concurrently, until the consumer stops; see `GroupConsumer.run`. */
 export async function runHandler<K, V>(
-  deps: RunDeps<K, V>,
+  deps: RunDeps<K, V> & { readonly retries: DelayedRetries | null },
   { concurrency = 1, orderBy = 'partition', retry = { attempts: 1 }, deadLetter: topic }: RunOptions,
   handler: RecordHandler<K, V>,
 ): Promise<void> {
-  const { cluster, group, fetchLoop, signal } = deps
+  const { cluster, group, fetchLoop, retries, signal } = deps
   const { world } = cluster
   const { counts } = cluster.options.telemetry
   const { attempts, delayMs: backoffMs, maxDelayMs: backoffMaxMs } = withDefaults(RETRY_DEFAULTS, retry)
@@ -42,33 +44,36 @@ export async function runHandler<K, V>(
   const observed = observedHandler(deps, handler)
   let running = 0
 
-  /** Resolves with the time of the next attempt, or with null when the record is in the dead-letter topic. Rejects when there is neither. */
-  const afterFailure = async ({ cursor, entry }: Task, error: unknown): Promise<number | null> => {
-    const { failures, records } = entry
+  /** Resolves with the time of the next attempt, or with null when that is scheduled or the record is a dead letter. Rejects otherwise. */
+  const afterFailure = async ({ cursor, entry }: Task, retried: Retried, error: unknown): Promise<number | null> => {
+    const { failures, record } = retried
     // Operators skip to the offset after a `DecodingError`. With key order, records before it may not be handled yet.
-    const isUndecodable = error instanceof DecodingError && error.record === records[0]
+    const isUndecodable = error instanceof DecodingError && error.record === record
     if (isUndecodable && deadLetters === null && cursor.queue.entries[0] !== entry)
-      return world.now() + backoff({ world, ...AWAIT_EARLIER }, failures)
+      return world.now() + backoff({ world, ...AWAIT_EARLIER }, entry.failures)
     counts.handlerErrors++
     // A missing permission is not the record's fault, and would fail every other record, too.
     if (!cursor.owner.isHeld || isAccessError(error)) throw error
-    if (failures + 1 < attempts && !isFinal(error))
+    if (retries !== null && !isFinal(error) && (await retries.schedule(retried))) return null
+    if (retries === null && failures + 1 < attempts && !isFinal(error))
       return world.now() + backoff({ world, backoffMs, backoffMaxMs }, failures)
     if (deadLetters === null) throw error
     // The failure may be caused by the shutdown. The record is redelivered at the next start.
     if (signal.aborted) return 0
-    await deadLetters.write(records[0] as ConsumedRecord, { error, attempts: failures + 1 })
+    await deadLetters.write(record, { error, attempts: failures + 1 })
     return null
   }
   const handle = async (task: Task): Promise<void> => {
     const { cursor, entry } = task
+    const raw = entry.records[0] as ConsumedRecord
+    const retried = retries === null ? { record: raw, failures: entry.failures } : readRetried(raw)
     let dueMs: number | null = null
     try {
       try {
-        await observed(entry.records[0] as ConsumedRecord, { attempt: entry.failures + 1, signal: cursor.owner.signal })
+        await observed(retried.record, { attempt: retried.failures + 1, signal: cursor.owner.signal })
         counts.recordsHandled++
       } catch (error) {
-        dueMs = await afterFailure(task, error)
+        dueMs = await afterFailure(task, retried, error)
       }
       if (dueMs === null) fetchLoop.markHandled(task)
       fetchLoop.end(task, dueMs)
@@ -93,7 +98,7 @@ export async function runHandler<K, V>(
   try {
     await deps.close()
   } finally {
-    await deadLetters?.close()
+    await Promise.all([deadLetters?.close(), retries?.close()])
   }
 }
 

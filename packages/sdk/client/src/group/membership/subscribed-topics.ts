@@ -1,3 +1,4 @@
+import { isDeliveryTopic } from '@millrace/base'
 import { type Cluster, UNKNOWN_TOPIC_TIMEOUT_MS } from '../../cluster/cluster.ts'
 import { denialsAmong } from '../../cluster/metadata-refresher.ts'
 import { withoutProgressSuffix } from '../../dead-letters/progress-topic.ts'
@@ -75,6 +76,11 @@ export class SubscribedTopics {
     }
   }
 
+  /** Apache Kafka does not list the topics of delayed delivery as internal. */
+  private mayMatch(name: string): boolean {
+    return !isDeliveryTopic(name) && !this.isExcluded(withoutProgressSuffix(name))
+  }
+
   /** The responding broker may have stale metadata, so a missing topic is kept for a while. */
   private async updateMatching(): Promise<void> {
     const now = this.cluster.world.now()
@@ -82,8 +88,7 @@ export class SubscribedTopics {
     const dropped: string[] = []
     const patterns = this.given.filter((topic) => topic instanceof RegExp).map(anchorPattern)
     for (const { name, internal } of await this.cluster.allTopics())
-      if (!internal && !this.isExcluded(withoutProgressSuffix(name)) && patterns.some((pattern) => pattern.test(name)))
-        listed.add(name)
+      if (!internal && this.mayMatch(name) && patterns.some((pattern) => pattern.test(name))) listed.add(name)
     for (const [name, missingSince] of this.matching)
       if (missingSince === null) this.matching.set(name, now)
       else if (now - missingSince > UNKNOWN_TOPIC_TIMEOUT_MS && !listed.has(name)) dropped.push(name)

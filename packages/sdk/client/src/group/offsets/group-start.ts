@@ -1,4 +1,4 @@
-import { ZERO_UUID } from '@millrace/base'
+import { isRetryTopic, ZERO_UUID } from '@millrace/base'
 import { crc32c } from '@millrace/records'
 import { areOfDifferentTopics, type Cluster } from '../../cluster/cluster.ts'
 import type { CommittedOffset, IdentifiedPartition } from '../../cluster/committed-offsets.ts'
@@ -74,7 +74,7 @@ export class GroupStart {
 
   startPosition(topicPartition: IdentifiedPartition): StartPosition {
     if (
-      forTopic(this.settings.from, topicPartition.topic) === 'earliest' ||
+      this.from(topicPartition.topic) === 'earliest' ||
       topicPartition.partition >= this.initialPartitionCount(topicPartition)
     )
       return 'earliest'
@@ -88,7 +88,7 @@ export class GroupStart {
 
   /** Whether the start offset in a topic is committed before the first record. */
   mustCommit(topic: string): boolean {
-    return this.settings.commitStart && forTopic(this.settings.from, topic) === 'latest'
+    return this.settings.commitStart && this.from(topic) === 'latest'
   }
 
   /** False while a partition is at a start offset that the application does not want committed. */
@@ -121,6 +121,11 @@ export class GroupStart {
     const since = Math.min(this.since.member, this.since.group)
     const time = since === Number.POSITIVE_INFINITY ? '' : ` since=${since} topics=${this.subscription}`
     return { metadata: `partitions=${partitions}${time}` }
+  }
+
+  /** A group must not skip its own retries. */
+  private from(topic: string): 'earliest' | 'latest' {
+    return isRetryTopic(topic) ? 'earliest' : forTopic(this.settings.from, topic)
   }
 
   /** A recreated topic has none of the partitions of the previous one. */

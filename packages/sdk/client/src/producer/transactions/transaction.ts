@@ -1,8 +1,9 @@
 import { argument, MillraceError } from '@millrace/base'
 import { NEW_OFFSETS, type NewOffset } from '../../cluster/committed-offsets.ts'
 import { check, nonEmpty } from '../../options.ts'
-import type { Data, ProducerRecord, SentRecord } from '../../records/record.ts'
+import type { Cancellation, Data, ProducerRecord, SentRecord } from '../../records/record.ts'
 import type { SendOptions } from '../options.ts'
+import { cancellationRecord } from '../scheduling.ts'
 import type { TransactionState } from './transaction-state.ts'
 import type { TransactionOffsets } from './transactional-id.ts'
 
@@ -43,6 +44,8 @@ export interface Transaction<K = Data, V = Data> {
   send(record: ProducerRecord<K, V>, options?: SendOptions): Promise<SentRecord>
   /** Like `producer.sendAll`, in the transaction. */
   sendAll(records: readonly ProducerRecord<K, V>[], options?: SendOptions): Promise<readonly SentRecord[]>
+  /** Like `producer.cancel`, in the transaction. */
+  cancel(cancellation: Cancellation, options?: SendOptions): Promise<void>
   /**
    * Commits what a group consumer has handled, including the record or batch that its loop is handling now. If the transaction is aborted, the consumer
    * redelivers all of them. The consumer needs `commit: 'manual'`. For offsets that the application keeps itself there is `{ group, offsets }`.
@@ -94,6 +97,10 @@ export class OpenTransaction<K, V> implements Transaction<K, V> {
 
   sendAll(records: readonly ProducerRecord<K, V>[], options?: SendOptions): Promise<readonly SentRecord[]> {
     return this.follow(() => this.records.sendAll(records, options))
+  }
+
+  cancel(cancellation: Cancellation, options?: SendOptions): Promise<void> {
+    return this.follow(async () => void (await this.records.send(cancellationRecord(cancellation), options)))
   }
 
   commitOffsets(from: OffsetSource): void {

@@ -1,0 +1,59 @@
+// The topics of delayed delivery. Their prefixes keep them apart from the topics of applications, and from patterns such as `orders.*`.
+import { isInternalTopic, topicNameProblem } from './names.ts'
+
+const SCHEDULE_PREFIX = '__scheduled.'
+const UNDELIVERABLE_PREFIX = '__undeliverable.'
+/** Followed by the name of a group, it names the topic from which that group reads its delayed retries. */
+export const RETRY_PREFIX = '__retry.'
+
+/** The topic in which records wait until they are due in `target`. */
+export function scheduleTopic(target: string): string {
+  return SCHEDULE_PREFIX + target
+}
+
+/** The target of a schedule topic; null for any other topic. */
+export function scheduleTarget(topic: string): string | null {
+  return topic.startsWith(SCHEDULE_PREFIX) ? topic.slice(SCHEDULE_PREFIX.length) : null
+}
+
+/** The dead letter topic for scheduled records that `target` has rejected. */
+export function undeliverableTopic(target: string): string {
+  return UNDELIVERABLE_PREFIX + target
+}
+
+export function isRetryTopic(topic: string): boolean {
+  return topic.startsWith(RETRY_PREFIX)
+}
+
+/** Whether the records of a topic are meant only for the scheduler, or for one group. No subscription pattern matches it. */
+export function isDeliveryTopic(topic: string): boolean {
+  return topic.startsWith(SCHEDULE_PREFIX) || isRetryTopic(topic)
+}
+
+/** Whether the metadata for clients marks a topic as internal. */
+export function isListedAsInternal(topic: string): boolean {
+  return isInternalTopic(topic) || isDeliveryTopic(topic)
+}
+
+/** Why records cannot be scheduled for a topic; null if they can. */
+export function scheduleTargetProblem(target: string): string | null {
+  if (isInternalTopic(target) || scheduleTarget(target) !== null) return 'it is an internal topic'
+  if (topicNameProblem(target) !== null) return topicNameProblem(target)
+  return topicNameProblem(undeliverableTopic(target)) === null ? null : 'its name has more than 233 characters'
+}
+
+/** Room for the ID and the headers of a scheduled record. */
+const OVERHEAD_BYTES = 4_096
+
+/** The settings of a new schedule topic, which has one partition. `maxMessageBytes` is that of its target. */
+export function scheduleTopicConfigs(maxMessageBytes: number): Record<string, string> {
+  return {
+    'cleanup.policy': 'compact',
+    'message.timestamp.type': 'CreateTime',
+    // A scheduler that starts reads the whole log, so delivered records and their tombstones should leave it soon.
+    'segment.bytes': String(Math.min(Math.max(64 << 20, 2 * maxMessageBytes), 2 ** 31 - 1)),
+    'segment.ms': '3600000',
+    'delete.retention.ms': '3600000',
+    'max.message.bytes': String(Math.min(Math.max(1 << 20, maxMessageBytes) + OVERHEAD_BYTES, 2 ** 31 - 1)),
+  }
+}

@@ -1,0 +1,126 @@
+// The format of a record that waits in a schedule topic. Its key is the schedule ID, and its headers say when and how to deliver it. Any Kafka client can
+// write it, so docs/develop/delayed-delivery.md documents it, and it must not change.
+import { durationText } from '@millrace/base'
+import type { BatchRecord, RecordHeader } from './record-reader.ts'
+
+export const DELIVERY_HEADER_PREFIX = 'millrace-deliver-'
+
+/** The headers of the format. All values are text, except that of `key`. */
+export const DELIVERY_HEADERS = {
+  /** The due time, in milliseconds since the Unix epoch. */
+  at: 'millrace-deliver-at',
+  /** Instead of `at`: the delay in milliseconds, from the timestamp of the record. */
+  after: 'millrace-deliver-after',
+  key: 'millrace-deliver-key',
+  partition: 'millrace-deliver-partition',
+  /** The hash that selects the partition of the key at the delivery. */
+  partitioner: 'millrace-deliver-partitioner',
+  timestamp: 'millrace-deliver-timestamp',
+  /** The delivered value is null. A null value in the schedule topic would cancel the record. */
+  tombstone: 'millrace-deliver-tombstone',
+} as const
+
+export const MAX_DELAY_MS = 366 * 86_400_000
+export const MAX_SCHEDULE_ID_BYTES = 255
+/** In 1973. An earlier due time was given in seconds, or is a delay. */
+const MIN_DUE_MS = 1e11
+
+const KEY_HASHES = ['murmur2', 'crc32', 'kafkajs-legacy'] as const
+const NAMES: ReadonlySet<string> = new Set(Object.values(DELIVERY_HEADERS))
+const NUMBERS: ReadonlySet<string> = new Set(
+  (['at', 'after', 'partition', 'timestamp'] as const).map((name) => DELIVERY_HEADERS[name]),
+)
+
+/** What is delivered for a record of a schedule topic, and when. */
+export interface ScheduledRecord {
+  readonly dueMs: number
+  readonly key: Uint8Array | null
+  readonly value: Uint8Array | null
+  /** Without those of the format. */
+  readonly headers: readonly RecordHeader[]
+  readonly partition: number | null
+  readonly partitioner: (typeof KEY_HASHES)[number]
+  /** Null for the time of the delivery. */
+  readonly timestamp: number | null
+}
+
+/** Reads a record of a schedule topic that is not a tombstone. Returns what is wrong with it, if it is invalid. */
+export function readScheduled(record: Omit<BatchRecord, 'offset'>): ScheduledRecord | string {
+  const idBytes = record.key?.length ?? 0
+  if (idBytes === 0 || idBytes > MAX_SCHEDULE_ID_BYTES)
+    return `the schedule ID, which is the key of the record, must have 1 to ${MAX_SCHEDULE_ID_BYTES} bytes, not ${idBytes}`
+  const fields = new Map<string, Uint8Array>()
+  const headers: RecordHeader[] = []
+  for (const header of record.headers) {
+    const { key, value } = header
+    if (!key.startsWith(DELIVERY_HEADER_PREFIX)) headers.push(header)
+    else if (!NAMES.has(key)) return `header ${key.slice(0, 100)} is unknown; the names are ${[...NAMES].join(', ')}`
+    else if (fields.has(key)) return `header ${key} occurs twice`
+    else if (value === null) return `header ${key} has no value`
+    else if (NUMBERS.has(key) && Number.isNaN(decimal(value))) return `header ${key} must have 1 to 15 decimal digits`
+    else fields.set(key, value)
+  }
+  return fromFields(record, fields, headers)
+}
+
+function fromFields(
+  { timestamp, value }: Pick<BatchRecord, 'timestamp' | 'value'>,
+  fields: ReadonlyMap<string, Uint8Array>,
+  headers: readonly RecordHeader[],
+): ScheduledRecord | string {
+  const read = <T>(name: keyof typeof DELIVERY_HEADERS, parse: (bytes: Uint8Array) => T): T | null => {
+    const bytes = fields.get(DELIVERY_HEADERS[name])
+    return bytes === undefined ? null : parse(bytes)
+  }
+  const [at, after, hash, tombstone] = [
+    read('at', decimal),
+    read('after', decimal),
+    read('partitioner', ascii) ?? 'murmur2',
+    read('tombstone', ascii),
+  ]
+  if ((at === null) === (after === null))
+    return `it needs exactly one of the headers ${DELIVERY_HEADERS.at} and ${DELIVERY_HEADERS.after}`
+  const dueMs = at ?? timestamp + (after ?? 0)
+  if (dueMs < MIN_DUE_MS) return `the due time ${dueMs} is before 1973; use milliseconds since the Unix epoch`
+  const partitioner = KEY_HASHES.find((name) => name === hash)
+  if (partitioner === undefined) return `header ${DELIVERY_HEADERS.partitioner} must be one of ${KEY_HASHES.join(', ')}`
+  if (tombstone !== null && tombstone !== 'true') return `header ${DELIVERY_HEADERS.tombstone} must be "true"`
+  return {
+    dueMs,
+    key: fields.get(DELIVERY_HEADERS.key) ?? null,
+    value: tombstone === null ? value : null,
+    headers,
+    partition: read('partition', decimal),
+    partitioner,
+    timestamp: read('timestamp', decimal),
+  }
+}
+
+/** The state of a target when a record is scheduled for it. */
+export interface ScheduleLimits {
+  readonly nowMs: number
+  readonly partitions: number
+}
+
+/** Why a record cannot be scheduled; null if it can. */
+export function scheduleProblem(record: Omit<BatchRecord, 'offset'>, limits: ScheduleLimits): string | null {
+  const scheduled = readScheduled(record)
+  if (typeof scheduled === 'string') return scheduled
+  const { dueMs, partition } = scheduled
+  const delayMs = dueMs - Math.max(limits.nowMs, record.timestamp)
+  if (delayMs > MAX_DELAY_MS)
+    return `the delay is ${durationText(delayMs)}, but at most ${durationText(MAX_DELAY_MS)} are allowed`
+  if (partition === null || partition < limits.partitions) return null
+  return `the target has no partition ${partition}, only 0 to ${limits.partitions - 1}`
+}
+
+/** NaN unless the bytes are 1 to 15 digits. */
+function decimal(bytes: Uint8Array): number {
+  let value = bytes.length === 0 || bytes.length > 15 ? Number.NaN : 0
+  for (const byte of bytes) value = byte >= 0x30 && byte <= 0x39 ? value * 10 + byte - 0x30 : Number.NaN
+  return value
+}
+
+function ascii(bytes: Uint8Array): string {
+  return String.fromCharCode(...bytes.subarray(0, 32))
+}

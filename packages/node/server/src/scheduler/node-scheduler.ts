@@ -1,0 +1,202 @@
+import {
+  durationText,
+  errorMessage,
+  type Exposition,
+  gauge,
+  type MetricFamily,
+  scheduleTarget,
+  scheduleTargetProblem,
+  scheduleTopic,
+  type Timer,
+  type World,
+} from '@millrace/base'
+import type { Broker } from '@millrace/broker'
+import type { Client } from '@millrace/client'
+import { restoreAttempt, topicSource } from '@millrace/metadata'
+import type { ScheduleStatus, TopicScheduler } from '@millrace/scheduler'
+import { mirrorSource, parseBoolean, parseInteger, TOPIC_KEYS } from '@millrace/settings'
+import type { NodeCluster } from '../cluster/node-cluster.ts'
+import type { HealthReason } from '../http/health.ts'
+import { schedulerModule } from '../lazy-modules.ts'
+
+export interface NodeSchedulerDeps {
+  readonly world: World
+  readonly broker: Broker
+  readonly openCluster: () => Promise<NodeCluster>
+}
+
+/** A schedule topic of which this broker has a replica. */
+interface HostedSchedule {
+  readonly target: string
+  readonly isLeader: boolean
+  readonly isActive: boolean
+}
+
+interface Runtime {
+  readonly client: Client
+  readonly start: (schedule: HostedSchedule) => TopicScheduler
+}
+
+const RETRY_US = 5_000_000
+/** A record that is this late is a warning of the node. */
+const OVERDUE_MS = 60_000
+
+/**
+ * Runs a scheduler for each schedule topic of which this broker has a replica. That of the leader delivers, and the others are standbys. A node without
+ * such a topic loads no code for it, and has no timer.
+ */
+export class NodeScheduler {
+  private readonly deps: NodeSchedulerDeps
+  /** The targets of all schedule topics. */
+  private targets: readonly string[] = []
+  /** By the ID of the schedule topic. */
+  private readonly running = new Map<string, TopicScheduler>()
+  private runtime: Runtime | null = null
+  private opening: Promise<void> | null = null
+  private failure: { readonly message: string; readonly retry: Timer } | null = null
+  private isStopped = false
+
+  constructor(deps: NodeSchedulerDeps) {
+    this.deps = deps
+    deps.broker.onImageChanged = (hasNewConfigs) => this.update({ hasNewConfigs })
+    this.update({ hasNewConfigs: true })
+  }
+
+  /** The schedules that this broker leads. */
+  status(): readonly ScheduleStatus[] {
+    return [...this.hosted()].flatMap(([id, { isLeader }]) => (isLeader ? (this.running.get(id)?.status() ?? []) : []))
+  }
+
+  /** Whether this node has delivered all committed records that are due. */
+  get isIdle(): boolean {
+    return [...this.hosted()].every(([id, { target, isActive }]) => {
+      const status = this.running.get(id)?.status()
+      const replica = this.deps.broker.context.replicas.find(scheduleTopic(target), 0)
+      if (!isActive) return true
+      if (status === undefined || typeof replica === 'number') return false
+      return status.isLoaded && status.overdueMs === null && status.position >= replica.latestOffset(-1, 1).offset
+    })
+  }
+
+  isFull(target: string): boolean {
+    const { id = '' } = this.deps.broker.context.image.topicByName(scheduleTopic(target)) ?? {}
+    return (this.running.get(id)?.size ?? 0) >= parseInteger(this.setting(target, 'scheduler.max.records'))
+  }
+
+  get problems(): readonly HealthReason[] {
+    const messages = this.status().flatMap(({ topic, isActive, isLoaded, overdueMs, problem }) => {
+      const isLate = isLoaded ? isActive && (overdueMs ?? 0) >= OVERDUE_MS : problem !== null
+      const late = isLoaded ? `are overdue by ${durationText(overdueMs ?? 0)}` : 'cannot be read'
+      return isLate ? `Scheduled records of topic ${topic} ${late}${problem === null ? '' : `: ${problem}`}.` : []
+    })
+    if (this.failure !== null) messages.push(`This node runs without its scheduler: ${this.failure.message}`)
+    return messages.map((message) => ({ reason: 'scheduler', message }))
+  }
+
+  metrics(into: Exposition): void {
+    for (const { topic, isLoaded, waiting, overdueMs, delivered, deadLetters } of this.status()) {
+      into.add(METRICS.loaded, [topic], isLoaded ? 1 : 0)
+      into.add(METRICS.delivered, [topic], delivered)
+      into.add(METRICS.deadLetters, [topic], deadLetters)
+      if (!isLoaded) continue
+      into.add(METRICS.waiting, [topic], waiting)
+      into.add(METRICS.overdue, [topic], (overdueMs ?? 0) / 1000)
+    }
+    if (this.running.size === 0) return
+    const indexBytes = [...this.running.values()].reduce((sum, one) => sum + one.status().indexBytes, 0)
+    into.add(METRICS.indexBytes, [], indexBytes)
+  }
+
+  async stop(): Promise<void> {
+    this.isStopped = true
+    await this.opening
+    this.failure?.retry.cancel()
+    await Promise.all([...this.running.values()].map((one) => one.close()))
+    await this.runtime?.client.close({ timeoutMs: 0 })
+  }
+
+  private update({ hasNewConfigs }: { readonly hasNewConfigs: boolean }): void {
+    if (this.isStopped) return
+    const { image } = this.deps.broker.context
+    // Each schedule topic has settings of its own.
+    if (hasNewConfigs)
+      this.targets = [...image.configured('topic').keys()].flatMap((name) => scheduleTarget(name) ?? [])
+    const hosted = new Map(this.hosted())
+    for (const [id, scheduler] of this.running) if (!hosted.has(id) && this.running.delete(id)) void scheduler.close()
+    if (hosted.size === 0) return
+    const { runtime } = this
+    if (runtime === null) return void (this.opening ??= this.open())
+    for (const [id, schedule] of hosted)
+      if (this.running.has(id)) this.running.get(id)?.setActive(schedule.isActive)
+      else this.running.set(id, runtime.start(schedule))
+  }
+
+  private *hosted(): Generator<readonly [id: string, HostedSchedule], void> {
+    const { image, config } = this.deps.broker.context
+    // A restore loads each log at its own speed.
+    if (restoreAttempt(image) !== null) return
+    for (const target of this.targets) {
+      const { id = '', partitions: [partition] = [] } = image.topicByName(scheduleTopic(target)) ?? {}
+      if (partition?.replicas.includes(config.nodeId) !== true || scheduleTargetProblem(target) !== null) continue
+      const isLeader = partition.leader === config.nodeId
+      yield [id, { target, isLeader, isActive: isLeader && this.mayDeliver(target) }]
+    }
+  }
+
+  /** While either topic is a mirror, the source cluster delivers. One that is being restored is incomplete. */
+  private mayDeliver(target: string): boolean {
+    const { image } = this.deps.broker.context
+    const isWritable = (name: string): boolean =>
+      mirrorSource(image.configs({ kind: 'topic', name })) === null &&
+      topicSource(image, image.topicByName(name)?.id ?? '') === null
+    return (
+      isWritable(target) && isWritable(scheduleTopic(target)) && parseBoolean(this.setting(target, 'scheduler.enable'))
+    )
+  }
+
+  private setting(topic: string, name: string): string {
+    const own = this.deps.broker.context.image.configs({ kind: 'topic', name: topic }).get(name)
+    return own ?? (TOPIC_KEYS.get(name)?.default as string)
+  }
+
+  /** Never rejects. */
+  private async open(): Promise<void> {
+    const { world, broker, openCluster } = this.deps
+    try {
+      const [{ TopicScheduler }, cluster] = await Promise.all([schedulerModule.get(), openCluster()])
+      const client = cluster.client({ clientId: 'scheduler', requestTimeoutMs: 10_000 })
+      const clock = Object.assign(cluster.clock, { reachedMs: () => broker.reachedMs() })
+      this.runtime = { client, start: (one) => new TopicScheduler({ client, clock, log: world.log }, one.target, one) }
+      this.failure = null
+      this.update({ hasNewConfigs: false })
+    } catch (error) {
+      world.log.error({ error }, 'this node runs without its scheduler; retrying')
+      const retry = world.timers.after(RETRY_US, () => void (this.opening = this.open()))
+      this.failure = { message: errorMessage(error), retry }
+    }
+  }
+}
+
+const PREFIX = 'millrace_scheduler_'
+
+function counter(name: string, help: string): MetricFamily {
+  return {
+    name: `${PREFIX}${name}_total`,
+    type: 'counter',
+    help: `${help}, since the broker started.`,
+    labels: ['topic'],
+  }
+}
+
+const METRICS = {
+  loaded: gauge(
+    `${PREFIX}loaded`,
+    ['topic'],
+    '1 if the scheduler has read the schedule of a topic, which this broker leads.',
+  ),
+  waiting: gauge(`${PREFIX}waiting_records`, ['topic'], 'Number of scheduled records that are not delivered yet.'),
+  overdue: gauge(`${PREFIX}overdue_seconds`, ['topic'], 'Time for which the first waiting record has been due.'),
+  delivered: counter('delivered_records', 'Scheduled records that were delivered'),
+  deadLetters: counter('dead_letters', 'Scheduled records that their target has rejected'),
+  indexBytes: gauge(`${PREFIX}index_bytes`, [], 'Memory for the waiting records of all schedules on this broker.'),
+}

@@ -1,0 +1,105 @@
+import { ErrorCode, MillraceError, scheduleTopic } from '@millrace/base'
+import { AdminCalls } from '../../admin/calls.ts'
+import { unwrapOne } from '../../admin/outcomes.ts'
+import { createTopics } from '../../admin/topics.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import { ConnectionPool } from '../../cluster/connection-pool.ts'
+import { KafkaError } from '../../errors.ts'
+import { Producer } from '../../producer/producer.ts'
+import type { Duration } from '../../records/record.ts'
+import { type Retried, retryHeaders, retryTopic } from '../../records/retried.ts'
+import { withRetries } from '../../retry.ts'
+import { rethrowNeeding } from '../../security/authorization-error.ts'
+import type { RetryOptions } from './options.ts'
+
+export interface RetryDeps {
+  readonly cluster: Cluster
+  readonly group: string
+  /** Aborts `prepare`. */
+  readonly signal: AbortSignal
+  /** The option of a group consumer. */
+  readonly commit?: 'handled' | 'manual'
+}
+
+/** The errors that are about the record, so that another attempt to schedule it would fail, too. */
+const TOO_LARGE: ReadonlySet<unknown> = new Set([ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE])
+
+/** Schedules failed records for the retry topic of a group, which only that group reads. Nothing is held while they wait. */
+export class DelayedRetries {
+  readonly topic: string
+  private readonly deps: RetryDeps
+  private readonly delays: readonly Duration[]
+  private readonly producer: Producer
+
+  private constructor(deps: RetryDeps, delays: readonly Duration[]) {
+    this.topic = retryTopic(deps.group)
+    this.deps = deps
+    this.delays = [...delays]
+    // A record may have fitted into its own topic only with compression. Every client can read gzip.
+    this.producer = new Producer(deps.cluster, { compression: 'gzip', injectTraceContext: false })
+  }
+
+  /** Null without `delays`. Throws `MillraceError` CONFIG_INVALID for options that contradict them. */
+  static of(deps: RetryDeps, { delays, ...others }: RetryOptions = {}): DelayedRetries | null {
+    if (delays === undefined) return null
+    // A handler that committed the offset of a retried record would rewind its partition.
+    if (deps.commit === 'manual')
+      throw new MillraceError('CONFIG_INVALID', "retry.delays cannot be combined with commit: 'manual'", {
+        fix: 'Remove the option commit.',
+      })
+    const [name] = Object.entries(others).find(([, value]) => value !== undefined) ?? []
+    if (name === undefined) return new DelayedRetries(deps, delays)
+    throw new MillraceError('CONFIG_INVALID', `retry.delays cannot be combined with retry.${name}`, {
+      fix: `Remove ${name}. A record gets one attempt more than there are delays.`,
+    })
+  }
+
+  /** Creates the retry topic if it is missing, and adds it to a subscription. Rejects if no scheduler serves it: better now than at the first failure. */
+  async prepare(topics: readonly (string | RegExp)[]): Promise<readonly (string | RegExp)[]> {
+    const { cluster, signal } = this.deps
+    const { topic } = this
+    await withRetries(`topic ${topic}`, cluster.retryPolicy(signal), () => cluster.refresh([topic])).catch(
+      rethrowNeeding('write'),
+    )
+    if (cluster.cachedTopic(topic) === null) await this.createTopic()
+    await cluster.topic(scheduleTopic(topic), signal).catch(rethrowNeeding('write'))
+    return [...topics, topic]
+  }
+
+  /** Resolves with true when the next attempt is scheduled, and with false if the record gets none. */
+  async schedule({ record, failures }: Retried): Promise<boolean> {
+    const deliverAfter = this.delays[failures]
+    if (deliverAfter === undefined) return false
+    const { key, value } = record
+    const headers = retryHeaders({ record, failures: failures + 1 })
+    try {
+      await this.producer.send({ topic: this.topic, key, value, headers, deliverAfter })
+      return true
+    } catch (error) {
+      if (!(error instanceof KafkaError && TOO_LARGE.has(error.code))) throw error
+      const { cluster, group } = this.deps
+      const name = `topic ${record.topic} partition ${record.partition} offset ${record.offset}`
+      cluster.world.warn('MILLRACE_RETRY_TOO_LARGE', `group ${group}: ${name} is not retried: ${error.message}`)
+      return false
+    }
+  }
+
+  /** The consumer has waited for its records already. */
+  async close(): Promise<void> {
+    await this.producer.close({ timeoutMs: 0 })
+  }
+
+  private async createTopic(): Promise<void> {
+    const { cluster, signal } = this.deps
+    const pool = new ConnectionPool(cluster.options)
+    try {
+      unwrapOne(
+        await new AdminCalls(cluster, pool).run({ signal }, (call) => createTopics(call, [{ name: this.topic }])),
+      )
+    } catch (error) {
+      if (!(error instanceof KafkaError && error.code === ErrorCode.TOPIC_ALREADY_EXISTS)) throw error
+    } finally {
+      pool.close()
+    }
+  }
+}

@@ -1,0 +1,147 @@
+// Turns a record with a due time, or a cancellation, into a record of the schedule topic beside its target.
+import { argument, ErrorCode, parseDurationLiteral, scheduleTargetProblem, scheduleTopic } from '@millrace/base'
+import { DELIVERY_HEADER_PREFIX, DELIVERY_HEADERS, MAX_SCHEDULE_ID_BYTES, scheduleProblem } from '@millrace/records'
+import type { Cluster } from '../cluster/cluster.ts'
+import type { TopicMetadata } from '../cluster/metadata-cache.ts'
+import { KafkaError } from '../errors.ts'
+import { check, nonEmpty, topicName } from '../options.ts'
+import { ownRecord } from '../records/encoder.ts'
+import { type Cancellation, type Data, headerEntries, type ProducerRecord } from '../records/record.ts'
+import { needing } from '../security/authorization-error.ts'
+import type { PartitionChooser } from './partitioner.ts'
+
+type Encoded = ProducerRecord | Promise<ProducerRecord | Error>
+type AnyRecord = ProducerRecord<unknown, unknown>
+
+/** A symbol, because tracing copies records, and no record of an application may have it. */
+const CANCELS = Symbol('cancels')
+const EMPTY = new Uint8Array()
+const CANCELLATION = argument.objectOf<Cancellation>(
+  "an object such as { topic: 'emails', scheduleId: 'reminder-7' }",
+  {
+    topic: topicName,
+    scheduleId: nonEmpty,
+  },
+)
+
+/** The record that stands for a cancellation on its way through the producer. */
+export function cancellationRecord(cancellation: Cancellation): ProducerRecord<never, never> {
+  check('producer.cancel', CANCELLATION, cancellation)
+  const record = { topic: cancellation.topic, scheduleId: cancellation.scheduleId, value: null, [CANCELS]: true }
+  return record
+}
+
+export function isScheduled({ deliverAt, deliverAfter, scheduleId }: AnyRecord): boolean {
+  return deliverAt !== undefined || deliverAfter !== undefined || scheduleId !== undefined
+}
+
+/** The milliseconds of a duration, rounded up so that nothing is early; NaN if it is not one. */
+export function delayMs(duration: unknown): number {
+  const ms = typeof duration === 'string' ? parseDurationLiteral(duration) : duration
+  return typeof ms === 'number' && ms >= 0 && Number.isFinite(ms) ? Math.ceil(ms) : Number.NaN
+}
+
+/** What is fixed at the time of `send`. */
+interface Schedule {
+  readonly id: string
+  readonly timestamp: number
+  /** The header with the due time; null for a cancellation. */
+  readonly due: readonly [name: string, value: number] | null
+}
+
+export interface SchedulingDeps {
+  readonly cluster: Cluster
+  readonly chooser: Pick<PartitionChooser<unknown, unknown>, 'choose' | 'hashName'>
+  /** Aborted when the producer is closed. */
+  readonly signal: AbortSignal
+}
+
+export class Scheduling {
+  private readonly deps: SchedulingDeps
+
+  constructor(deps: SchedulingDeps) {
+    this.deps = deps
+  }
+
+  /** What stands for a record while it waits for `wrap`, so that it keeps its order among those of the schedule topic. */
+  static placeholder({ topic, value }: AnyRecord): ProducerRecord {
+    return { topic: scheduleTopic(topic), partition: 0, value: value as Data | null }
+  }
+
+  /** The record for the schedule topic. A promise never rejects, but resolves with the error. Throws `TypeError` and `KafkaError`. */
+  wrap(record: AnyRecord, encoded: Encoded): Encoded {
+    const { cluster, signal } = this.deps
+    const { topic, partition = 0 } = record
+    const schedule = this.scheduleOf(record)
+    const known = cluster.isStale(topic) ? null : cluster.cachedTopic(topic)
+    const isLoading = encoded instanceof Promise
+    if (!isLoading && known !== null && partition < known.partitions.length) return this.build(encoded, schedule, known)
+    return Promise.all([isLoading ? encoded : ownRecord(encoded), cluster.topicWith(partition, topic, signal)])
+      .then(([own, target]) => (own instanceof Error ? own : this.build(own, schedule, target)))
+      .catch((error: Error) => needing('write', error))
+  }
+
+  private scheduleOf(record: AnyRecord): Schedule {
+    const { world } = this.deps.cluster
+    const { topic, scheduleId: id = world.uuid() } = record
+    const problem = scheduleTargetProblem(topic)
+    if (problem !== null) throw refusal(topic, problem)
+    if (typeof id !== 'string' || id === '' || Buffer.byteLength(id) > MAX_SCHEDULE_ID_BYTES)
+      throw new TypeError(`topic ${topic}: scheduleId must be a string of 1 to ${MAX_SCHEDULE_ID_BYTES} bytes`)
+    return { id, timestamp: Math.ceil(world.wallMs()), due: CANCELS in record ? null : dueHeader(record) }
+  }
+
+  private build(record: ProducerRecord, { id, timestamp, due }: Schedule, target: TopicMetadata): ProducerRecord {
+    const common = { topic: scheduleTopic(target.name), partition: 0, key: Buffer.from(id), timestamp }
+    if (due === null) return { ...common, value: null }
+    const own = headerEntries(record.headers ?? [])
+    if (own.some(([name]) => name.startsWith(DELIVERY_HEADER_PREFIX)))
+      throw refusal(target.name, `header names that begin with ${DELIVERY_HEADER_PREFIX} are reserved`)
+    const headers = [...own, due, ...this.routingHeaders(record, target)].map(([key, value]) => ({
+      key,
+      value: typeof value === 'string' || typeof value === 'number' ? Buffer.from(String(value)) : value,
+    }))
+    const limits = { nowMs: timestamp, partitions: target.partitions.length }
+    const problem = scheduleProblem({ ...common, value: EMPTY, headers }, limits)
+    if (problem !== null) throw refusal(target.name, problem)
+    return { ...common, value: record.value ?? EMPTY, headers }
+  }
+
+  /** A key is hashed at the delivery, because the topic may have more partitions by then. The scheduler cannot call a custom partitioner. */
+  private routingHeaders(record: ProducerRecord, target: TopicMetadata): (readonly [string, Data | number])[] {
+    const { chooser } = this.deps
+    const { hashName } = chooser
+    const partition = record.partition ?? (hashName === null ? chooser.choose(record, target) : null)
+    const values = {
+      key: record.key ?? null,
+      partition,
+      partitioner: partition !== null || hashName === 'murmur2' ? null : hashName,
+      timestamp: record.timestamp ?? null,
+      tombstone: record.value === null ? 'true' : null,
+    }
+    return Object.entries(values).flatMap(([name, value]) =>
+      value === null ? [] : [[DELIVERY_HEADERS[name as keyof typeof values], value] as const],
+    )
+  }
+}
+
+/** A delay stays relative to the timestamp of its record, which a test cluster moves with its clock. */
+function dueHeader({ topic, deliverAt, deliverAfter }: AnyRecord): Schedule['due'] {
+  const invalid = (problem: string): TypeError => new TypeError(`topic ${topic}: ${problem}`)
+  if ((deliverAt === undefined) === (deliverAfter === undefined))
+    throw invalid('a scheduled record needs exactly one of deliverAt and deliverAfter')
+  const time = deliverAt instanceof Date ? deliverAt.getTime() : deliverAt
+  const ms = typeof time === 'string' ? Number.NaN : delayMs(time ?? deliverAfter)
+  if (ms < 1e15) return [deliverAt === undefined ? DELIVERY_HEADERS.after : DELIVERY_HEADERS.at, ms]
+  throw invalid(
+    deliverAt === undefined
+      ? `deliverAfter must be milliseconds, or a duration such as '30m', not ${argument.describeValue(deliverAfter)}`
+      : `deliverAt must be a valid Date, or milliseconds since the Unix epoch, not ${argument.describeValue(deliverAt)}`,
+  )
+}
+
+function refusal(topic: string, problem: string): KafkaError {
+  return Object.assign(new KafkaError(ErrorCode.INVALID_RECORD, `cannot schedule for topic ${topic}`, problem), {
+    fix: 'Correct the record as described in the message.',
+  })
+}

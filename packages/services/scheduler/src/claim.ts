@@ -1,0 +1,57 @@
+import type { Data, ProducerRecord, Transaction } from '@millrace/client'
+import type { WaitingRecord } from './payloads.ts'
+import type { ScheduleLog } from './schedule-log.ts'
+
+/** A record was cancelled, replaced or delivered since it was read. The transaction must abort, and may be retried with the current records. */
+export class ConflictError extends Error {
+  override readonly name = 'ConflictError'
+}
+
+/** How long a claim waits for its reader to catch up. */
+export const CATCH_UP_MS = 5_000
+
+/** The options of a producer for claims. The records of a claim must form one batch. */
+export const CLAIM_PRODUCER = {
+  lingerMs: 0,
+  batchBytes: 512 << 10,
+  transactionTimeoutMs: 15_000,
+  deliveryTimeoutMs: 10_000,
+  injectTraceContext: false,
+} as const
+
+/** A waiting record, and the record with its ID that takes its position: a tombstone, or a new version. */
+export interface Replacement {
+  readonly waiting: WaitingRecord
+  readonly by: Omit<ProducerRecord<Data, Data>, 'topic' | 'partition' | 'key'>
+}
+
+/**
+ * A compare-and-swap on waiting records: writes their replacements, and resolves with the offset after them if nothing else has changed these IDs before.
+ * Rejects with `ConflictError` otherwise.
+ *
+ * Without it, a replacement by an application could be lost:
+ * 1. The scheduler reads `reminder-7` at offset 10, which is due.
+ * 2. An application postpones `reminder-7` until tomorrow, at offset 20.
+ * 3. The scheduler delivers offset 10 and writes its tombstone at offset 21, which also removes offset 20.
+ *
+ * So the tombstone is written first, and the log decides: once the index has all records before offset 21, it shows offset 20, and the transaction
+ * aborts. The same keeps a cancelled record from being delivered, and two schedulers from delivering the same one.
+ */
+export async function claim(
+  transaction: Transaction,
+  log: ScheduleLog,
+  replacements: readonly Replacement[],
+): Promise<number> {
+  const { topic, index } = log
+  const records = replacements.map(({ waiting, by }) => ({ ...by, topic, partition: 0, key: waiting.key }))
+  const sent = await transaction.sendAll(records)
+  const first = sent[0]?.offset ?? -1
+  // Readers stop at the first record of an open transaction, so they cannot see what was written between its batches.
+  if (first < 0 || sent.some(({ offset }, at) => offset !== first + at))
+    throw new ConflictError(`topic ${topic}: other records were written between those of a claim`)
+  await log.reach(first, CATCH_UP_MS)
+  const changed = replacements.find(({ waiting }) => index.get(waiting.key)?.offset !== waiting.offset)
+  if (changed !== undefined)
+    throw new ConflictError(`topic ${topic}: the record at offset ${changed.waiting.offset} is no longer waiting`)
+  return first + sent.length
+}

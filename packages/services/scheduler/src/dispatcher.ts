@@ -1,0 +1,151 @@
+import { ErrorCode, undeliverableTopic } from '@millrace/base'
+import { type Client, KafkaError, type Producer, SendAllError, type Transaction } from '@millrace/client'
+import { CATCH_UP_MS, claim, CLAIM_PRODUCER, ConflictError } from './claim.ts'
+import type { SchedulerClock } from './clock.ts'
+import { Payloads, type WaitingRecord } from './payloads.ts'
+import { route, type Routed } from './routing.ts'
+import type { ScheduleLog } from './schedule-log.ts'
+import { deadLetterTopic, describeTarget, ensureTopic, type Target } from './topics.ts'
+
+export interface DispatcherDeps {
+  readonly client: Client
+  readonly clock: SchedulerClock
+  /** Called after each commit. */
+  readonly committed: (counts: { readonly delivered: number; readonly deadLetters: number }) => void
+}
+
+interface Outgoing extends Routed {
+  readonly waiting: WaitingRecord
+}
+
+const MAX_TRANSACTION_RECORDS = 1_000
+/** For how long the partitions and settings of the target are reused. */
+const TARGET_MAX_AGE_MS = 1_000
+
+/** The errors that are about the records, and not about the state of the cluster. */
+const REJECTIONS: ReadonlySet<number> = new Set([
+  ErrorCode.MESSAGE_TOO_LARGE,
+  ErrorCode.RECORD_LIST_TOO_LARGE,
+  ErrorCode.INVALID_RECORD,
+])
+
+/** The target has rejected a record of the transaction. */
+class RejectionError extends Error {
+  override readonly name = 'RejectionError'
+}
+
+/**
+ * Delivers the due records of one schedule topic. Each transaction has the records and their tombstones. Its producer fences that of the previous
+ * dispatcher, which aborts a transaction that was left open.
+ */
+export class Dispatcher {
+  private readonly deps: DispatcherDeps
+  private readonly log: ScheduleLog
+  private readonly payloads: Payloads
+  private readonly producer: Producer
+  private target: { readonly found: Target | null; readonly atMs: number } | null = null
+  /** Halved after a conflict or a rejection, until the record that causes it is alone. */
+  private limit = MAX_TRANSACTION_RECORDS
+  /** The record that the target has rejected when it was alone. */
+  private rejected: { readonly offset: number; readonly message: string } | null = null
+
+  constructor(deps: DispatcherDeps, log: ScheduleLog) {
+    this.deps = deps
+    this.log = log
+    this.payloads = new Payloads(deps, log)
+    this.producer = deps.client.producer({ ...CLAIM_PRODUCER, transactionalId: log.topic })
+  }
+
+  /** Delivers the first records that are due at this time, if there are any. Resolves when the index no longer has them, or has changed. */
+  async deliver(nowMs: number): Promise<void> {
+    const outgoing = await this.prepare(nowMs)
+    if (outgoing.length === 0) return
+    try {
+      const end = await this.producer.transaction((transaction) => this.write(transaction, outgoing, nowMs))
+      const deadLetters = outgoing.filter(({ isDeadLetter }) => isDeadLetter).length
+      this.deps.committed({ delivered: outgoing.length - deadLetters, deadLetters })
+      this.limit = Math.min(2 * this.limit, MAX_TRANSACTION_RECORDS)
+      await this.log.reach(end, CATCH_UP_MS)
+    } catch (error) {
+      this.target = null
+      if (!(error instanceof ConflictError || error instanceof RejectionError)) throw error
+      this.limit = Math.ceil(outgoing.length / 2)
+      if (error instanceof RejectionError && outgoing.length === 1)
+        this.rejected = { offset: (outgoing[0] as Outgoing).waiting.offset, message: error.message }
+    }
+  }
+
+  /** Called when nothing is due soon. */
+  idle(): void {
+    this.payloads.clear()
+  }
+
+  /** Aborts a transaction that is still open. */
+  async close(): Promise<void> {
+    this.payloads.close()
+    await this.producer.close({ timeoutMs: 0 })
+  }
+
+  private async prepare(nowMs: number): Promise<readonly Outgoing[]> {
+    const { log, rejected } = this
+    const target = await this.currentTarget()
+    const context = { target: log.target, limits: target?.limits ?? null, nowMs }
+    const records = await this.payloads.read(log.index.due(nowMs, this.limit))
+    const routed = records.map((waiting) => {
+      return { waiting, ...route(waiting, context, waiting.offset === rejected?.offset ? rejected.message : null) }
+    })
+    const outgoing = beforeOutage(routed, target)
+    const { client } = this.deps
+    if (
+      outgoing.some(({ isDeadLetter }) => isDeadLetter) &&
+      client.cachedMetadata(undeliverableTopic(log.target)) === null
+    )
+      await ensureTopic(client, deadLetterTopic(log.target, log.metadata))
+    return outgoing
+  }
+
+  private async currentTarget(): Promise<Target | null> {
+    const { client, clock } = this.deps
+    if (this.target === null || clock.now() - this.target.atMs > TARGET_MAX_AGE_MS)
+      this.target = { found: await describeTarget(client, this.log.target), atMs: clock.now() }
+    return this.target.found
+  }
+
+  /** Resolves with the offset after the tombstones. */
+  private async write(transaction: Transaction, outgoing: readonly Outgoing[], nowMs: number): Promise<number> {
+    const by = { value: null, timestamp: nowMs }
+    const end = await claim(
+      transaction,
+      this.log,
+      outgoing.map(({ waiting }) => ({ waiting, by })),
+    )
+    const compression = outgoing.some(({ isLarge }) => isLarge) ? 'gzip' : 'none'
+    const records = outgoing.map(({ record }) => record)
+    await transaction.sendAll(records, { compression }).catch((error: unknown) => {
+      throw asRejection(error, outgoing) ?? error
+    })
+    return end
+  }
+}
+
+/** The records before the first one whose partition has no leader. A transaction that waited for it would block the consumers of the other partitions. */
+function beforeOutage(outgoing: readonly Outgoing[], target: Target | null): readonly Outgoing[] {
+  const at = outgoing.findIndex(
+    ({ isDeadLetter, record: { partition = -1 } }) =>
+      !isDeadLetter && target?.metadata.partitions[partition]?.leader === -1,
+  )
+  if (at !== 0) return at < 0 ? outgoing : outgoing.slice(0, at)
+  const { topic, partition } = (outgoing[0] as Outgoing).record
+  throw new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, `topic ${topic} partition ${partition}`)
+}
+
+/** The time of the delivery is rejected only by a broker with a wrong clock, which is not the fault of the record. */
+function asRejection(error: unknown, outgoing: readonly Outgoing[]): RejectionError | null {
+  if (!(error instanceof SendAllError)) return null
+  const found = error.outcomes.find((outcome, at) => {
+    const { isDeadLetter, hasOwnTimestamp } = outgoing[at] as Outgoing
+    if (isDeadLetter || !(outcome instanceof KafkaError)) return false
+    return REJECTIONS.has(outcome.code) || (hasOwnTimestamp && outcome.code === ErrorCode.INVALID_TIMESTAMP)
+  })
+  return found instanceof Error ? new RejectionError(found.message) : null
+}

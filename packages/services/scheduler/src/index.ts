@@ -1,0 +1,2 @@
+export { PROCESS_CLOCK, type SchedulerClock } from './clock.ts'
+export { type SchedulerDeps, type ScheduleStatus, TopicScheduler } from './topic-scheduler.ts'

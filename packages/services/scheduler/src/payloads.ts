@@ -1,0 +1,133 @@
+import { ErrorCode } from '@millrace/base'
+import { type BatchReader, type Client, KafkaError } from '@millrace/client'
+import {
+  type BatchRecord,
+  codec,
+  crcMatches,
+  inflate,
+  isControl,
+  nextOffset,
+  readRecords,
+  recordsSection,
+  wholeBatchBytes,
+} from '@millrace/records'
+import type { SchedulerClock } from './clock.ts'
+import type { IndexEntry } from './schedule-index.ts'
+import type { ScheduleLog } from './schedule-log.ts'
+
+/** A record of a schedule topic that is not a tombstone. Its key is the schedule ID. */
+export type WaitingRecord = BatchRecord & { readonly key: Uint8Array }
+
+/** The log no longer has a record of the index, so the index must be loaded again. */
+export class StaleIndexError extends Error {
+  override readonly name = 'StaleIndexError'
+}
+
+const FETCH_BYTES = 32 << 10
+const CACHE_BYTES = 8 << 20
+/** What a cached record takes besides its content. */
+const RECORD_OVERHEAD_BYTES = 400
+/** One call ends at these limits, so that its first records are not late. */
+const CALL = { bytes: 4 << 20, ms: 100 }
+const MAX_INFLATED_BYTES = 256 << 20
+
+/**
+ * Reads waiting records by their offsets. A fetch returns whole batches, and neighbors in the log are usually due at about the same time, so the latest
+ * fetches are cached.
+ */
+export class Payloads {
+  private readonly log: ScheduleLog
+  private readonly clock: SchedulerClock
+  private readonly reader: BatchReader
+  private readonly cached = new Map<number, BatchRecord>()
+  /** The oldest first. */
+  private readonly fetches: { readonly records: readonly BatchRecord[]; readonly bytes: number }[] = []
+  private cachedBytes = 0
+
+  constructor({ client, clock }: { readonly client: Client; readonly clock: SchedulerClock }, log: ScheduleLog) {
+    this.log = log
+    this.clock = clock
+    this.reader = client.batchReader(FETCH_BYTES)
+  }
+
+  /** The records of the first entries, at least one. Rejects with `StaleIndexError` if one is missing. */
+  async read(entries: readonly IndexEntry[]): Promise<WaitingRecord[]> {
+    const records: WaitingRecord[] = []
+    const deadline = this.clock.now() + CALL.ms
+    let bytes = 0
+    for (const { offset } of entries) {
+      if (!this.cached.has(offset)) {
+        if (records.length > 0 && this.clock.now() > deadline) break
+        await this.fetch(offset)
+      }
+      const record = this.cached.get(offset)
+      if (record === undefined || record.key === null)
+        throw new StaleIndexError(`topic ${this.log.topic} no longer has offset ${offset}`)
+      records.push(record as WaitingRecord)
+      bytes += contentBytes(record)
+      if (bytes >= CALL.bytes) break
+    }
+    return records
+  }
+
+  /** Frees the cache. */
+  clear(): void {
+    this.evict(0)
+  }
+
+  close(): void {
+    this.reader.close()
+  }
+
+  private async fetch(offset: number): Promise<void> {
+    const { topic, metadata } = this.log
+    const { bytes, highWatermark } = await this.reader
+      .read({ topic, topicId: metadata.topicId, partition: 0, offset })
+      .catch(rethrowIfMissing)
+    // A new leader may not know yet that the record is committed.
+    if (highWatermark <= offset || wholeBatchBytes(bytes, 0) <= 0)
+      throw new KafkaError(ErrorCode.OFFSET_NOT_AVAILABLE, `topic ${topic} offset ${offset}`)
+    const records = decode(bytes, offset)
+    const size = records.reduce((sum, one) => sum + contentBytes(one) + RECORD_OVERHEAD_BYTES, bytes.length)
+    this.evict(Math.max(0, CACHE_BYTES - size))
+    for (const record of records) this.cached.set(record.offset, record)
+    this.fetches.push({ records, bytes: size })
+    this.cachedBytes += size
+  }
+
+  private evict(toBytes: number): void {
+    while (this.cachedBytes > toBytes) {
+      const { records, bytes } = this.fetches.shift() as (typeof this.fetches)[number]
+      // A later fetch may have the same offsets.
+      for (const record of records) if (this.cached.get(record.offset) === record) this.cached.delete(record.offset)
+      this.cachedBytes -= bytes
+    }
+  }
+}
+
+/** The size of the key, the value and the headers. */
+export function contentBytes({ key, value, headers }: Pick<BatchRecord, 'key' | 'value' | 'headers'>): number {
+  const own = (key?.length ?? 0) + (value?.length ?? 0)
+  return headers.reduce((sum, header) => sum + header.key.length + (header.value?.length ?? 0), own)
+}
+
+function rethrowIfMissing(error: unknown): never {
+  const code = error instanceof KafkaError ? error.code : null
+  if (code !== ErrorCode.OFFSET_OUT_OF_RANGE && code !== ErrorCode.UNKNOWN_TOPIC_ID) throw error
+  throw new StaleIndexError((error as Error).message)
+}
+
+/** The records of the complete batches that are no tombstones. Aborted ones do no harm, because no index has their offsets. */
+function decode(bytes: Uint8Array, from: number): BatchRecord[] {
+  const records: BatchRecord[] = []
+  for (let at = 0, size = 0; (size = wholeBatchBytes(bytes, at)) > 0; at += size) {
+    const batch = bytes.subarray(at, at + size)
+    if (isControl(batch, 0) || nextOffset(batch, 0) <= from) continue
+    const name = codec(batch, 0)
+    if (name === null || !crcMatches(batch, 0))
+      throw new KafkaError(ErrorCode.CORRUPT_MESSAGE, `a batch at or after offset ${from}`)
+    const section = name === 'none' ? undefined : inflate(name, recordsSection(batch, 0), MAX_INFLATED_BYTES)
+    for (const record of readRecords(batch, 0, section)) if (record.value !== null) records.push(record)
+  }
+  return records
+}

@@ -1,0 +1,103 @@
+import {
+  type ConsumedRecord,
+  createClient,
+  type HandlerContext,
+  json,
+  NonRetriableError,
+  retryTopic,
+} from '@millrace/client'
+import { createTestCluster, type TestCluster } from '@millrace/testing'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+
+let cluster: TestCluster
+beforeAll(async () => void (cluster = await createTestCluster({ timeoutMs: 30_000 })))
+afterAll(() => cluster.close())
+
+const WAIT = { timeout: 30_000, interval: 5 }
+const retry = { delays: ['10s', '20s'] } as const
+
+describe.each(['consumer', 'queue'] as const)('retry.delays of a %s', (kind) => {
+  test('frees the worker, counts attempts across a restart, and ends with a dead letter of the original', async () => {
+    const [topic, group, deadLetter] = [`${kind}-jobs`, `${kind} workers`, `${kind}-dead`]
+    await cluster.client.admin.createTopics([{ name: topic }, { name: deadLetter }])
+    const login = await cluster.addApplication({
+      user: kind,
+      kind,
+      topics: [topic],
+      group,
+      deadLetterTopic: deadLetter,
+      retryTopic: retryTopic(group),
+    })
+    await using client = createClient(login.connection)
+    await cluster.client
+      .producer()
+      .sendAll(
+        ['"failing"', '"final"', '"healthy"'].map((value) => ({ topic, key: 'k', value, headers: { own: '1' } })),
+      )
+    const calls: string[] = []
+    const handler = (record: ConsumedRecord<Uint8Array, string>, { attempt }: HandlerContext) => {
+      calls.push(
+        `${record.value} ${record.topic}@${record.offset} ${record.headers.map(({ key }) => key).join()} ${attempt}`,
+      )
+      if (record.value === 'failing') throw new Error('down')
+      if (record.value === 'final') throw new NonRetriableError('invalid')
+    }
+    const start = () => {
+      const options = { group, topics: [topic], value: json<string>() }
+      const worker = kind === 'queue' ? client.queue(options) : client.consumer(options)
+      const running = worker.run({ retry, deadLetter }, handler)
+      return () => Promise.all([worker.close(), running])
+    }
+    const call = (value: string, offset: number, attempt: number) => `${value} ${topic}@${offset} own ${attempt}`
+
+    const stop = start()
+    await expect.poll(() => calls, WAIT).toHaveLength(3)
+    await stop()
+    expect(calls).toEqual([call('failing', 0, 1), call('final', 1, 1), call('healthy', 2, 1)])
+    await cluster.advance('10s')
+    const stopAgain = start()
+    await cluster.records(`__scheduled.${retryTopic(group)}`, { count: 3 })
+    await cluster.advance('20s')
+    await cluster.records(deadLetter, { count: 2 })
+    await stopAgain()
+
+    expect(calls.slice(3)).toEqual([call('failing', 0, 2), call('failing', 0, 3)])
+    const dead = await Array.fromAsync(cluster.client.deadLetters.read(deadLetter))
+    expect(
+      dead.map(({ origin, originOffset, attempts, headers }) => [origin, originOffset, attempts, headers.length]),
+    ).toEqual([
+      [topic, 1, 1, 1],
+      [topic, 0, 3, 1],
+    ])
+    expect(await cluster.records(topic)).toHaveLength(3)
+  })
+
+  test("reads a retry that was delivered before the first worker, also with from: 'latest'", async () => {
+    const [topic, group] = [`${kind}-late`, `${kind}-late`]
+    await cluster.client.admin.createTopics([{ name: topic }, { name: retryTopic(group) }])
+    await cluster.client.producer().send({ topic: retryTopic(group), value: 'waiting' })
+    const options = { group, topics: [topic], from: 'latest' } as const
+    await using worker = kind === 'queue' ? cluster.client.queue(options) : cluster.client.consumer(options)
+    let calls = 0
+    void worker.run({ retry }, () => void calls++)
+    await expect.poll(() => calls, WAIT).toBe(1)
+  })
+})
+
+test('no pattern of another group matches retries or scheduled records', async () => {
+  await cluster.client.admin.createTopics([{ name: 'watched' }, { name: retryTopic('watched') }])
+  await cluster.client.producer().send({ topic: 'watched', value: 'later', deliverAfter: '1h' })
+  await using consumer = cluster.client.consumer({ group: 'all', topics: [/.*watched/] })
+  void consumer.run(() => undefined)
+  await expect.poll(() => consumer.assignment, WAIT).toEqual([{ topic: 'watched', partition: 0 }])
+})
+
+test('delays are refused where they cannot work', async () => {
+  const consumer = (commit: 'handled' | 'manual' = 'handled') =>
+    cluster.client.consumer({ group: 'g', topics: ['t'], commit })
+  const handler = () => undefined
+  await expect(consumer().run({ retry: { ...retry, attempts: 3 } }, handler)).rejects.toThrow('retry.attempts')
+  await expect(consumer().run({ retry: { delays: ['1 hour' as never] } }, handler)).rejects.toThrow("such as '5m'")
+  await expect(consumer('manual').run({ retry }, handler)).rejects.toThrow("commit: 'manual'")
+  await expect(consumer().runBatches({ retry: retry as never }, handler)).rejects.toThrow('need consumer.run')
+})
