@@ -1,8 +1,9 @@
 // oxlint-disable typescript/no-unsafe-enum-assignment -- programs pass plain numbers for the enums of kafkajs
+import { connect } from 'node:net'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import original from 'kafkajs'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { type Admin, Kafka } from '../src/index.ts'
+import { type Admin, type ISocketFactory, Kafka } from '../src/index.ts'
 
 let cluster: TestCluster
 let admin: Admin
@@ -203,4 +204,25 @@ it.each([
   const partitions = [{ partition: 0, offset: '1' }, entry]
   await expect(admin.setOffsets({ groupId: 'typo', topic: 'orders', partitions })).rejects.toThrow(/^Invalid/)
   expect(await admin.fetchOffsets({ groupId: 'typo' })).toEqual([])
+})
+
+it('rejects with the timeout itself when the controller does not respond', async () => {
+  const CREATE_TOPICS = 19
+  const socketFactory: ISocketFactory = ({ host, port, onConnect }) => {
+    const socket = connect({ host, port }, onConnect)
+    const write = socket.write.bind(socket) as (bytes: Uint8Array, done?: () => void) => boolean
+    let isDropping = false
+    const dropping = (bytes: Uint8Array, done?: () => void) => {
+      isDropping ||= bytes[4] === 0 && bytes[5] === CREATE_TOPICS
+      return isDropping || write(bytes, done)
+    }
+    return Object.assign(socket, { write: dropping })
+  }
+  const config = { brokers: cluster.bootstrap, logLevel: 0, connectionTimeout: 30_000, requestTimeout: 2_000 }
+  const silent = new Kafka({ ...config, socketFactory }).admin({ retry: { retries: 0 } })
+  await expect(silent.createTopics({ topics: [{ topic: 'dropped' }] })).rejects.toMatchObject({
+    name: 'KafkaJSRequestTimeoutError',
+    retriable: true,
+  })
+  await silent.disconnect()
 })

@@ -1,6 +1,6 @@
 import type { Admin as NativeAdmin } from '@millrace/client'
 import { toKafkaJSError } from '../error-mapping.ts'
-import { KafkaJSProtocolError } from '../errors.ts'
+import { KafkaJSProtocolError, KafkaJSRequestTimeoutError } from '../errors.ts'
 import { commonEvents } from '../events.ts'
 import { type KafkaContext, Session } from '../session.ts'
 import { createAcls, deleteAcls, describeAcls } from './acls.ts'
@@ -29,9 +29,9 @@ export function createAdmin(context: KafkaContext, { retry }: AdminConfig = {}):
     return (...args) => session.call(({ admin }) => operation(admin, ...args))
   }
 
-  /** A method that rejects with the error of a broker itself. */
+  /** A method that rejects with the error of a broker, or a timeout, itself. */
   function method<A extends unknown[], R>(operation: Operation<A, R>): (...args: A) => Promise<R> {
-    return wrapping((admin, ...args: A) => operation(admin, ...args).catch(rethrowProtocolError))
+    return wrapping((admin, ...args: A) => operation(admin, ...args).catch(rethrowUnwrapped))
   }
 
   return {
@@ -69,7 +69,9 @@ export function createAdmin(context: KafkaContext, { retry }: AdminConfig = {}):
 }
 
 /** The session leaves an error alone once it is translated. */
-function rethrowProtocolError(error: unknown): never {
+function rethrowUnwrapped(error: unknown): never {
   const translated = toKafkaJSError(error)
-  throw translated instanceof KafkaJSProtocolError ? translated : error
+  throw translated instanceof KafkaJSProtocolError || translated instanceof KafkaJSRequestTimeoutError
+    ? translated
+    : error
 }
