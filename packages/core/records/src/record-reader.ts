@@ -16,17 +16,17 @@ import { VarintReader } from './varint.ts'
 const MIN_RECORD_BYTES = 7
 const MIN_HEADER_BYTES = 2
 const text = new TextDecoder()
-/** The last header key that was decoded, if it is short and ASCII. The records of a topic usually have the same ones. */
-let lastKey = ''
-const MAX_KEPT_KEY = 64
+/** By length, the last header key that was decoded, if it is short and ASCII. The records of a topic usually have the same ones. */
+const lastKeys: string[] = Array.from({ length: 65 }, () => '')
 
 function headerKey(bytes: Uint8Array, at: number, length: number): string {
+  const lastKey = lastKeys[length] ?? ''
   let same = 0
   if (length === lastKey.length) while (same < length && bytes[at + same] === lastKey.charCodeAt(same)) same++
   if (same === length && length > 0) return lastKey
   const key = text.decode(bytes.subarray(at, at + length))
   // Text with a character for each byte has only ASCII and replacement characters, which equal no byte.
-  if (key.length === length && length <= MAX_KEPT_KEY) lastKey = key
+  if (key.length === length && length < lastKeys.length) lastKeys[length] = key
   return key
 }
 

@@ -26,10 +26,12 @@ export const MAX_SCHEDULE_ID_BYTES = 255
 const MIN_DUE_MS = 1e11
 
 const KEY_HASHES = ['murmur2', 'crc32', 'kafkajs-legacy'] as const
-const NAMES: ReadonlySet<string> = new Set(Object.values(DELIVERY_HEADERS))
-const NUMBERS: ReadonlySet<string> = new Set(
-  (['at', 'after', 'partition', 'timestamp'] as const).map((name) => DELIVERY_HEADERS[name]),
-)
+type Field = keyof typeof DELIVERY_HEADERS
+/** The values of the headers. All records have one shape, because a scheduler that starts reads millions of them. */
+type Fields = Record<Field, Uint8Array | null>
+
+const FIELDS = new Map(Object.entries(DELIVERY_HEADERS).map(([field, name]) => [name as string, field as Field]))
+const NUMBERS: ReadonlySet<Field> = new Set(['at', 'after', 'partition', 'timestamp'])
 
 /** What is delivered for a record of a schedule topic, and when. */
 export interface ScheduledRecord {
@@ -49,50 +51,50 @@ export function readScheduled(record: Omit<BatchRecord, 'offset'>): ScheduledRec
   const idBytes = record.key?.length ?? 0
   if (idBytes === 0 || idBytes > MAX_SCHEDULE_ID_BYTES)
     return `the schedule ID, which is the key of the record, must have 1 to ${MAX_SCHEDULE_ID_BYTES} bytes, not ${idBytes}`
-  const fields = new Map<string, Uint8Array>()
+  const fields: Fields = {
+    at: null,
+    after: null,
+    key: null,
+    partition: null,
+    partitioner: null,
+    timestamp: null,
+    tombstone: null,
+  }
   const headers: RecordHeader[] = []
   for (const header of record.headers) {
     const { key, value } = header
-    if (!key.startsWith(DELIVERY_HEADER_PREFIX)) headers.push(header)
-    else if (!NAMES.has(key)) return `header ${key.slice(0, 100)} is unknown; the names are ${[...NAMES].join(', ')}`
-    else if (fields.has(key)) return `header ${key} occurs twice`
+    const field = FIELDS.get(key)
+    if (field === undefined && !key.startsWith(DELIVERY_HEADER_PREFIX)) headers.push(header)
+    else if (field === undefined)
+      return `header ${key.slice(0, 100)} is unknown; the names are ${[...FIELDS.keys()].join(', ')}`
+    else if (fields[field] !== null) return `header ${key} occurs twice`
     else if (value === null) return `header ${key} has no value`
-    else if (NUMBERS.has(key) && Number.isNaN(decimal(value))) return `header ${key} must have 1 to 15 decimal digits`
-    else fields.set(key, value)
+    else if (NUMBERS.has(field) && Number.isNaN(decimal(value))) return `header ${key} must have 1 to 15 decimal digits`
+    else fields[field] = value
   }
   return fromFields(record, fields, headers)
 }
 
 function fromFields(
-  { timestamp, value }: Pick<BatchRecord, 'timestamp' | 'value'>,
-  fields: ReadonlyMap<string, Uint8Array>,
+  record: Pick<BatchRecord, 'timestamp' | 'value'>,
+  { at, after, key, partition, partitioner: hash, timestamp, tombstone }: Fields,
   headers: readonly RecordHeader[],
 ): ScheduledRecord | string {
-  const read = <T>(name: keyof typeof DELIVERY_HEADERS, parse: (bytes: Uint8Array) => T): T | null => {
-    const bytes = fields.get(DELIVERY_HEADERS[name])
-    return bytes === undefined ? null : parse(bytes)
-  }
-  const [at, after, hash, tombstone] = [
-    read('at', decimal),
-    read('after', decimal),
-    read('partitioner', ascii) ?? 'murmur2',
-    read('tombstone', ascii),
-  ]
   if ((at === null) === (after === null))
     return `it needs exactly one of the headers ${DELIVERY_HEADERS.at} and ${DELIVERY_HEADERS.after}`
-  const dueMs = at ?? timestamp + (after ?? 0)
+  const dueMs = at === null ? record.timestamp + decimal(after as Uint8Array) : decimal(at)
   if (dueMs < MIN_DUE_MS) return `the due time ${dueMs} is before 1973; use milliseconds since the Unix epoch`
-  const partitioner = KEY_HASHES.find((name) => name === hash)
+  const partitioner = hash === null ? 'murmur2' : KEY_HASHES.find((name) => name === ascii(hash))
   if (partitioner === undefined) return `header ${DELIVERY_HEADERS.partitioner} must be one of ${KEY_HASHES.join(', ')}`
-  if (tombstone !== null && tombstone !== 'true') return `header ${DELIVERY_HEADERS.tombstone} must be "true"`
+  if (tombstone !== null && ascii(tombstone) !== 'true') return `header ${DELIVERY_HEADERS.tombstone} must be "true"`
   return {
     dueMs,
-    key: fields.get(DELIVERY_HEADERS.key) ?? null,
-    value: tombstone === null ? value : null,
+    key,
+    value: tombstone === null ? record.value : null,
     headers,
-    partition: read('partition', decimal),
+    partition: partition === null ? null : decimal(partition),
     partitioner,
-    timestamp: read('timestamp', decimal),
+    timestamp: timestamp === null ? null : decimal(timestamp),
   }
 }
 

@@ -14,7 +14,7 @@ beforeAll(async () => void (cluster = await createTestCluster({ timeoutMs: 30_00
 afterAll(() => cluster.close())
 
 const WAIT = { timeout: 30_000, interval: 5 }
-const retry = { delays: ['10s', '20s'] } as const
+const retry = { delays: ['10m', '1h'] } as const
 
 describe.each(['consumer', 'queue'] as const)('retry.delays of a %s', (kind) => {
   test('frees the worker, counts attempts across a restart, and ends with a dead letter of the original', async () => {
@@ -42,24 +42,25 @@ describe.each(['consumer', 'queue'] as const)('retry.delays of a %s', (kind) => 
       if (record.value === 'failing') throw new Error('down')
       if (record.value === 'final') throw new NonRetriableError('invalid')
     }
-    const start = () => {
+    /** The clock moves only between two workers, so that no session expires. */
+    const workUntil = async (isDone: () => Promise<unknown>) => {
       const options = { group, topics: [topic], value: json<string>() }
       const worker = kind === 'queue' ? client.queue(options) : client.consumer(options)
       const running = worker.run({ retry, deadLetter }, handler)
-      return () => Promise.all([worker.close(), running])
+      await isDone()
+      await Promise.all([worker.close(), running])
     }
     const call = (value: string, offset: number, attempt: number) => `${value} ${topic}@${offset} own ${attempt}`
 
-    const stop = start()
-    await expect.poll(() => calls, WAIT).toHaveLength(3)
-    await stop()
+    await workUntil(() => expect.poll(() => calls, WAIT).toHaveLength(3))
     expect(calls).toEqual([call('failing', 0, 1), call('final', 1, 1), call('healthy', 2, 1)])
-    await cluster.advance('10s')
-    const stopAgain = start()
-    await cluster.records(`__scheduled.${retryTopic(group)}`, { count: 3 })
-    await cluster.advance('20s')
-    await cluster.records(deadLetter, { count: 2 })
-    await stopAgain()
+    await cluster.advance('10m')
+    // The first retry, its tombstone, and the second retry.
+    await workUntil(() => cluster.records(`__scheduled.${retryTopic(group)}`, { count: 3 }))
+    await cluster.advance('59m')
+    expect(await cluster.records(retryTopic(group))).toHaveLength(1)
+    await cluster.advance('1m')
+    await workUntil(() => cluster.records(deadLetter, { count: 2 }))
 
     expect(calls.slice(3)).toEqual([call('failing', 0, 2), call('failing', 0, 3)])
     const dead = await Array.fromAsync(cluster.client.deadLetters.read(deadLetter))

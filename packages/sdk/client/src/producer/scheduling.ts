@@ -112,16 +112,13 @@ export class Scheduling {
     const { chooser } = this.deps
     const { hashName } = chooser
     const partition = record.partition ?? (hashName === null ? chooser.choose(record, target) : null)
-    const values = {
-      key: record.key ?? null,
-      partition,
-      partitioner: partition !== null || hashName === 'murmur2' ? null : hashName,
-      timestamp: record.timestamp ?? null,
-      tombstone: record.value === null ? 'true' : null,
-    }
-    return Object.entries(values).flatMap(([name, value]) =>
-      value === null ? [] : [[DELIVERY_HEADERS[name as keyof typeof values], value] as const],
-    )
+    const { key = null, timestamp } = record
+    const headers: (readonly [string, Data | number])[] = key === null ? [] : [[DELIVERY_HEADERS.key, key]]
+    if (partition !== null) headers.push([DELIVERY_HEADERS.partition, partition])
+    else if (hashName !== null && hashName !== 'murmur2') headers.push([DELIVERY_HEADERS.partitioner, hashName])
+    if (timestamp !== undefined) headers.push([DELIVERY_HEADERS.timestamp, timestamp])
+    if (record.value === null) headers.push([DELIVERY_HEADERS.tombstone, 'true'])
+    return headers
   }
 }
 

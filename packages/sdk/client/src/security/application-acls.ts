@@ -62,7 +62,10 @@ interface Row {
 const CLUSTER = 'kafka-cluster'
 const OUTPUTS: Grant = ['topic', '{outputs}', ['write'], 'Results']
 const DEAD_LETTERS: Grant = ['topic', '{deadLetterTopic}', ['write'], 'Dead letters']
-const RETRIES: Grant = ['topic', '{retryTopic}', ['create', 'read', 'write'], 'Delayed retries']
+const RETRIES: readonly Grant[] = [
+  ['topic', '{retryTopic}', ['create', 'read', 'write'], 'Delayed retries'],
+  ['topic', '__scheduled.{retryTopic}', ['write'], 'Delayed retries, on Apache Kafka'],
+]
 const TRANSACTIONS: Grant = ['transactional-id', '{transactionalId}', ['write'], 'Transactions']
 const SOURCE: Grant = ['topic', '{outputs}', ['create', 'write'], 'The output of a source']
 const SINK: readonly Grant[] = [
@@ -91,7 +94,7 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
       ['group', '{group}', ['read'], 'Membership and offsets'],
       OUTPUTS,
       DEAD_LETTERS,
-      RETRIES,
+      ...RETRIES,
       TRANSACTIONS,
     ],
   },
@@ -104,7 +107,7 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
       ['group', '{group}', ['alter-configs'], 'The start position, and reading the delivery limit'],
       OUTPUTS,
       DEAD_LETTERS,
-      RETRIES,
+      ...RETRIES,
     ],
   },
   'send-back': {
