@@ -24,7 +24,7 @@ const START_MS = 120_000
 const LOGIN = { HOST: '127.0.0.1', USER: 'test', PASSWORD: 'test', DATABASE: 'test' }
 
 /** Installs the server if it is missing. Two tests at once share one installation. */
-export async function ensureInstalled(name: InstalledName | 'seaweedfs=4.18'): Promise<string> {
+export async function ensureInstalled(name: InstalledName | 'seaweedfs=4.18' | 'redis-server'): Promise<string> {
   mkdirSync(TEST_CACHE, { recursive: true })
   const directory = join(TEST_CACHE, `conda-${name.replace('=', '-')}`)
   const install = `[ -e "$0/.complete" ] || { rm -rf "$0" && micromamba create -y -q -p "$0" -c conda-forge "$1" && touch "$0/.complete"; }`

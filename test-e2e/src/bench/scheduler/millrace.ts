@@ -1,0 +1,94 @@
+import { scheduleTopic } from '@millrace/base'
+import { type Client, createClient, type Producer, text } from '@millrace/client'
+import { waitFor } from '../../harness/cluster/cluster-view.ts'
+import { residentBytes } from '../../harness/cluster/proc.ts'
+import { FEW_INTERNAL_PARTITIONS, type NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import type { DelayingSystem } from './system.ts'
+
+const TOPIC = 'reminders'
+const TIMEOUT_MS = 900_000
+
+/** Three nodes, with three replicas of the topic and of its schedule. */
+export class MillraceSystem implements DelayingSystem {
+  readonly name = 'Millrace'
+  onDelivery: DelayingSystem['onDelivery'] = () => undefined
+  private readonly cluster: ProcessCluster
+  private readonly client: Client
+  private readonly producer: Producer
+  private scheduled = 0
+
+  private constructor(cluster: ProcessCluster) {
+    this.cluster = cluster
+    this.client = createClient({ bootstrap: cluster.bootstrap, retryTimeoutMs: TIMEOUT_MS })
+    this.producer = this.client.producer({ deliveryTimeoutMs: TIMEOUT_MS })
+  }
+
+  static async start(): Promise<MillraceSystem> {
+    const system = new MillraceSystem(await ProcessCluster.start(3, FEW_INTERNAL_PARTITIONS))
+    const configs = { 'min.insync.replicas': '2' }
+    await system.client.admin.createTopic({ name: TOPIC, partitions: 6, replicationFactor: 3, configs })
+    void system.consume()
+    return system
+  }
+
+  async schedule(records: Parameters<DelayingSystem['schedule']>[0]): Promise<void> {
+    await this.producer.sendAll(
+      records.map(({ value, dueMs }) => {
+        const key = `order-${this.scheduled++}`
+        return { topic: TOPIC, key, value, deliverAt: dueMs, scheduleId: key }
+      }),
+    )
+  }
+
+  async memoryBytes(): Promise<number> {
+    return this.metric(await this.leader(), 'millrace_scheduler_index_bytes')
+  }
+
+  async residentBytes(): Promise<number> {
+    return residentBytes((await this.leader()).pid)
+  }
+
+  /** Resolves when the leader's scheduler has this many records. */
+  async indexed(count: number): Promise<void> {
+    const isComplete = async (): Promise<true | null> =>
+      (await this.metric(await this.leader(), 'millrace_scheduler_waiting_records')) >= count || null
+    await waitFor(`${count} waiting records`, TIMEOUT_MS, isComplete, 200)
+  }
+
+  async killLeader(): Promise<void> {
+    await (await this.leader()).kill('SIGKILL')
+  }
+
+  async killAll(): Promise<void> {
+    await Promise.all(this.cluster.nodes.map((node) => node.kill('SIGKILL')))
+  }
+
+  startAll(): Promise<void> {
+    return this.cluster.startAll()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.client.close({ timeoutMs: 0 })
+    await this.cluster.stop()
+  }
+
+  private async consume(): Promise<void> {
+    for await (const batch of this.client.consumer({ assign: [{ topic: TOPIC }], value: text }).batches())
+      for (const { value } of batch) this.onDelivery(value ?? '')
+  }
+
+  private async leader(): Promise<NodeProcess> {
+    const { partitions } = await this.client.metadata(scheduleTopic(TOPIC), { refresh: true })
+    return this.cluster.node(partitions[0]?.leader ?? -1)
+  }
+
+  private async metric({ httpPort }: NodeProcess, name: string): Promise<number> {
+    const lines = (await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text()).split('\n')
+    return Number(
+      lines
+        .find((line) => line.startsWith(name))
+        ?.split(' ')
+        .at(-1),
+    )
+  }
+}
