@@ -1,2 +1,13 @@
 export { PROCESS_CLOCK, type SchedulerClock } from './clock.ts'
+export { release, type ReleaseOutcome } from './release.ts'
+export {
+  isOverdue,
+  scheduledTargets,
+  type ScheduleEntry,
+  ScheduleReader,
+  type ScheduleReadOptions,
+  type ScheduleSummary,
+  type UnreadPart,
+} from './schedule-reader.ts'
+export { type StandaloneDeps, StandaloneScheduler } from './standalone-scheduler.ts'
 export { type SchedulerDeps, type ScheduleStatus, TopicScheduler } from './topic-scheduler.ts'
