@@ -2,6 +2,7 @@ import { MillraceError } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import {
   checkAccess,
+  findUncopied,
   groupProgress,
   type MigrationState,
   migrationState,
@@ -33,8 +34,10 @@ export async function status(options: StatusOptions): Promise<void> {
     problems.push(...ofNodes)
     const groups = source === null ? null : await groupProgress(source, target, topics)
     if (source !== null) problems.push(...(await unlistedGroups(source, 'at the source')))
-    if (source !== null && topics.some(({ isPromoted }) => !isPromoted))
+    const copied = topics.filter(({ isPromoted }) => !isPromoted)
+    if (source !== null && copied.length > 0)
       problems.push(
+        ...(await findUncopied(source, target, copied)),
         ...(await checkAccess({ source, target })).flatMap((one) => (one.blocksPromotion ? one.message : [])),
       )
     const found = { copies, groups, problems }

@@ -1,4 +1,4 @@
-import { pluralize, durationText, sizeText } from '@millrace/base'
+import { pluralize, durationText, scheduleTarget, sizeText } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import {
   type CopyEnds,
@@ -10,6 +10,7 @@ import {
   planMove,
   promote,
   promoteWithoutSource,
+  schedulerCommand,
   settledEnds,
   findShareGroups,
   startMove,
@@ -210,6 +211,11 @@ export async function migrateBack(names: readonly string[], options: MigrateOpti
       printProblems('Not returned', problems)
     }
     for (const group of reading) note(`Group ${group} still has members here. Stop them, and run this again.`)
+    const scheduled = problems.length > 0 ? [] : topics.flatMap((topic) => scheduleTarget(topic.source) ?? [])
+    for (const topic of scheduled)
+      note(
+        `If you have stopped the scheduler of the source, start it again. On Millrace: ${schedulerCommand(topic, 'true')}`,
+      )
     // After the promotion the producers go back first, while the groups keep consuming here.
     const isIncomplete = reading.length > 0 && topics.some(({ isPromoted }) => !isPromoted)
     if (problems.length > 0 || isIncomplete) commandProcess().exitCode = 1

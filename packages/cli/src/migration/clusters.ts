@@ -1,6 +1,6 @@
 import { MillraceError } from '@millrace/base'
 import { type Client, connectionOptions, createClient, isAccessError } from '@millrace/client'
-import { isUnsupported, matchingTopics, type MovedTopic, movedTopics } from '@millrace/migration'
+import { isUnsupported, matchingTopics, type MovedTopic, movedTopics, withRelated } from '@millrace/migration'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 
@@ -57,9 +57,10 @@ export async function openSource(file: string): Promise<Client> {
   }
 }
 
-/** The copies that these names and patterns match, or all. Throws if there is none: a command that has nothing to do must not look like a success. */
+/** The copies that these names and patterns match with their related topics, or all. Throws if there is none: a command that has nothing to do must not look like a success. */
 export async function matchMirrorTopics(target: Client, patterns: readonly string[]): Promise<readonly MovedTopic[]> {
-  const { topics, unknown } = matchingTopics(await movedTopics(target), patterns)
+  const all = await movedTopics(target)
+  const { topics, unknown } = matchingTopics(all, patterns)
   if (unknown.length > 0)
     throw new UsageError(
       `There is no copy with the name ${unknown.join(', ')} here.`,
@@ -69,5 +70,5 @@ export async function matchMirrorTopics(target: Client, patterns: readonly strin
     throw new MillraceError('REQUEST_REFUSED', 'This cluster has no topics copied from another cluster.', {
       fix: 'Check that --bootstrap names the new cluster. To begin: millrace migrate start',
     })
-  return topics
+  return withRelated(target, { all, chosen: topics })
 }

@@ -1,11 +1,15 @@
 import type { ConfigChange, ConfigEntry } from '@millrace/client'
 import { type Clusters, outcomes } from '../clusters.ts'
+import { copyNewTopics } from './new-topics.ts'
 import { isOfTopic, translate } from './topic-settings.ts'
 
 /** Topics in one request. */
 const CHUNK_SIZE = 500
 
-/** Gives copies the settings and the number of partitions that their topics have at the source. Returns what has failed: one topic does not hold up the others. */
+/**
+ * Gives copies the settings, the number of partitions and the related topics that their topics have at the source. Returns what has failed: one topic does
+ * not hold up the others.
+ */
 export async function copySettings({ source, target, topics }: Clusters): Promise<readonly string[]> {
   const [theirs, own] = await Promise.all([source.admin.listTopics(), target.admin.listTopics()])
   const counts = new Map(own.map(({ name, partitions }) => [name, partitions.length]))
@@ -21,7 +25,7 @@ export async function copySettings({ source, target, topics }: Clusters): Promis
       await target.admin
         .createPartitions(copy, count)
         .catch((error: Error) => problems.push(`topic ${copy}: ${error.message}`))
-  return problems
+  return [...problems, ...(await copyNewTopics({ source, target, topics }, { theirs, own }))]
 }
 
 async function alterSettings(

@@ -11,8 +11,8 @@ export interface Translated {
   readonly replaced: readonly string[]
 }
 
-/** Settings of the copy itself, and those that name brokers while replicas move. Each cluster has its own. */
-const OWN = /^mirror\.|\.replication\.throttled\.replicas$/
+/** Settings of the copy itself, the one that stops the scheduler for a cutover, and those that name brokers while replicas move. Each cluster has its own. */
+const OWN = /^mirror\.|^scheduler\.enable$|\.replication\.throttled\.replicas$/
 /** These have no effect on the copy, because a mirror topic cannot be tiered. */
 const TIERING = /^remote\.|^local\.retention\./
 /** Kafka 3.6 has split it into these two, and 4.0 has removed it. */

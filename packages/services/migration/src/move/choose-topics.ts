@@ -1,6 +1,7 @@
 import type { Client } from '@millrace/client'
 import { deniedTopics } from '../authorization.ts'
-import { type TopicWithSettings, withSettings } from './moved-topics.ts'
+import { isCopyable, type TopicWithSettings, withSettings } from './moved-topics.ts'
+import { withRelated } from './related-topics.ts'
 
 /** What some names and patterns match. */
 export interface Chosen<T> {
@@ -24,10 +25,10 @@ const RESERVED = /^(__|_confluent)/
 
 /**
  * The topics of the source that the patterns match, with their settings. Like a hidden file in a shell, a topic with a reserved name is chosen only by a
- * pattern that begins in the same way.
+ * pattern that begins in the same way. The topics of delayed delivery come with their topics and groups.
  */
 export async function chooseTopics(source: Client, patterns: readonly string[]): Promise<ChosenTopics> {
-  const all = (await source.admin.listTopics()).filter(({ name, internal }) => !internal && !OF_BROKERS.test(name))
+  const all = (await source.admin.listTopics()).filter((topic) => isCopyable(topic) && !OF_BROKERS.test(topic.name))
   const { topics: matching, unknown } = matchingTopics(all, patterns)
   const explicit = patterns.filter((pattern) => RESERVED.test(pattern)).map(toRegExp)
   const { chosen = [], left = [] } = Object.groupBy(matching, ({ name }) =>
@@ -37,7 +38,9 @@ export async function chooseTopics(source: Client, patterns: readonly string[]):
     source,
     unknown.filter((name) => !name.includes('*')),
   )
-  return { topics: await withSettings(source, chosen), unknown, denied, leftOut: left.map(({ name }) => name) }
+  const topics = new Set(await withRelated(source, { all, chosen }))
+  const leftOut = left.filter((topic) => !topics.has(topic)).map(({ name }) => name)
+  return { topics: await withSettings(source, [...topics]), unknown, denied, leftOut }
 }
 
 /** The topics whose names match one of the patterns, such as `orders` or `orders*`. Without patterns all. */

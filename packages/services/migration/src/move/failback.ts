@@ -6,6 +6,7 @@ import { readEnds, type MovedPartition, partitionName, targetPartition, type Par
 import type { MovedTopic } from './moved-topics.ts'
 import { returningId, copyRecordsBack } from './copy-back.ts'
 import { QUIET_MS, PartitionReaders, type Sleep } from './partition-readers.ts'
+import { checkFailback, failbackAdvice } from './schedulers.ts'
 import { hasMembers } from './status.ts'
 
 /** What was copied back to the source. */
@@ -35,6 +36,7 @@ const SHARE_GROUP =
 /**
  * Fails a migration back: the source gets the records written here since the promotion, and the offsets of the migrated groups. No producer may write to
  * the source meanwhile. Safe to rerun, even after the producers have moved back, as long as the source has the last record from here.
+ * `topics` must include the related topics; see `withRelated`.
  */
 export async function failBack(
   { source, target }: { readonly source: Client; readonly target: Client },
@@ -49,6 +51,8 @@ export async function failBack(
   if (problems.length > 0) return { records: 0, groups: [], reading: [], problems }
   using readers = new PartitionReaders(source, target, sleep)
   const { ends, orphans } = await readEnds(source, target, topics)
+  const blockers = await checkFailback(source, target, ends)
+  if (blockers.length > 0) return { records: 0, groups: [], reading: [], problems: blockers }
   const promoted = ends.filter(({ topic }) => topic.isPromoted)
   const quiet = promoted.length === 0 ? null : sleep(quietMs)
   const back = new Failback({ source, target, readers, onRecords })
@@ -58,6 +62,7 @@ export async function failBack(
   await quiet
   await back.findProducers(promoted)
   await back.copyGroupsBack(topics)
+  back.problems.push(...(await failbackAdvice(target, topics, back.incomplete)))
   return { records: back.records, groups: back.groups, reading: back.reading, problems: back.problems }
 }
 
@@ -77,6 +82,8 @@ class Failback implements FailbackResult {
   readonly groups: string[] = []
   readonly reading: string[] = []
   readonly problems: string[] = []
+  /** The names of the topics that have a partition with a problem. */
+  readonly incomplete = new Set<string>()
   private readonly deps: FailbackDeps
   /** Up to where both sides have the same records, by the names of partitions here. A partition that has diverged is not among them. */
   private readonly common = new Map<string, number>()
@@ -93,6 +100,7 @@ class Failback implements FailbackResult {
 
   private report(ends: PartitionEnds, problem: string): void {
     this.stuck.add(partitionName(ends))
+    this.incomplete.add(ends.topic.name)
     this.problems.push(`${partitionName(ends)}: ${problem}`)
   }
 

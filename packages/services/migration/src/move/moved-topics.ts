@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, isDeliveryTopic } from '@millrace/base'
 import { type Client, type ConfigEntry, KafkaError, type TopicMetadata } from '@millrace/client'
 import { mirrorOrigin, mirrorSource } from '@millrace/settings'
 import { outcomes } from '../clusters.ts'
@@ -30,9 +30,14 @@ export const PROMOTED_OFFSETS = 'mirror.promoted.offsets'
 const CHUNK_SIZE = 500
 const MAX_VALUE_LENGTH = 0x7fff
 
+/** Millrace lists schedule topics and retry topics as internal, but they have records of applications. */
+export function isCopyable({ name, internal }: TopicMetadata): boolean {
+  return !internal || isDeliveryTopic(name)
+}
+
 /** All topics of the cluster that were or are copied, sorted by name. */
 export async function movedTopics(client: Client): Promise<readonly MovedTopic[]> {
-  const topics = (await client.admin.listTopics()).filter(({ internal }) => !internal)
+  const topics = (await client.admin.listTopics()).filter(isCopyable)
   return (await withSettings(client, topics)).flatMap(({ name, topicId, partitions, settings }) => {
     const values = toValueMap(settings)
     const origin = mirrorOrigin(values)

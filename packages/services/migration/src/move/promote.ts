@@ -17,10 +17,12 @@ import {
 import { isUnknownSetting } from './identity.ts'
 import { type MovedTopic, movedTopics, offsetsText, PROMOTED_OFFSETS } from './moved-topics.ts'
 import { QUIET_MS, PartitionReaders, type Sleep } from './partition-readers.ts'
+import { withRelated } from './related-topics.ts'
+import { checkSourceSchedulers, findUncopied } from './schedulers.ts'
 import { groupProgress } from './status.ts'
 
 export interface PromoteOptions {
-  /** The names of topics here; none for all that are still copied. */
+  /** The names of topics here; none for all that are still copied. Their schedules and the retry topics of their groups are included. */
   readonly topics: readonly string[]
   /** Only reports what blocks the promotion. */
   readonly isDryRun?: boolean
@@ -51,7 +53,7 @@ const CHUNK_SIZE = 2_000
 
 /** Promotes the copies, so that clients can write, if nothing is missing here. Idempotent. */
 export async function promote(source: Client, target: Client, options: PromoteOptions): Promise<Promotion> {
-  const all = await selectTopics(target, options.topics)
+  const all = await selectTopics(target, options.topics, source)
   const topics = all.filter(({ isPromoted }) => !isPromoted)
   const done = topics.length === 0 ? NOTHING : await promoteCopies({ source, target, topics }, options)
   if (done.problems.length > 0 || options.isDryRun === true) return done
@@ -78,14 +80,18 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
   const names = new Map<string, string[]>()
   for (const { source: name, name: copy } of topics) names.set(name, [...(names.get(name) ?? []), copy])
   const clusters = { source, target, topics: names }
+  // Before the quiet period, in which a scheduler that was just stopped ends its transaction.
+  const schedulers = await checkSourceSchedulers(source, topics)
   // Producers wait, so new partitions of the source are not left to the next poll of the brokers.
   const [refused] = await Promise.all([isDryRun ? tryRest(move) : copyRest(clusters), wait(quietMs)])
   const problems = [
+    ...schedulers.problems,
     ...refused,
+    ...(await findUncopied(source, target, topics)),
     ...(await findBlockers(move, first, wait)),
     ...(await unlistedGroups(source, 'at the source')),
   ]
-  const skipped = await skippedGroupsNote(source)
+  const skipped = joinNotes(await skippedGroupsNote(source), schedulers.note)
   if (problems.length > 0 || isDryRun) {
     const { blocking, note } = classifyProblems(await checkAccess(clusters), ignoresAclErrors)
     return { ...NOTHING, problems: [...problems, ...blocking], note: joinNotes(skipped, note) }
@@ -97,6 +103,7 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
   // Many groups take long, and a producer may have written meanwhile.
   const last = await readEnds(source, target, topics)
   const late = [...failed.map(({ group, problem }) => `group ${group}: ${problem}`), ...endProblems(first, last)]
+  late.push(...(await findUncopied(source, target, topics)))
   if (late.length > 0) return { ...NOTHING, problems: late }
   await markPromoted(target, topics, last.ends)
   return { problems: [], promoted: topics.map(({ name }) => name), groups: copied, note: joinNotes(skipped, note) }
@@ -156,9 +163,12 @@ async function abortCopiedTransactions({ admin }: Client, topics: readonly Moved
   if (left.length > 0) await admin.transactions.abort(left)
 }
 
-async function selectTopics(target: Client, names: readonly string[]): Promise<readonly MovedTopic[]> {
-  const moved = await movedTopics(target)
-  return names.length === 0 ? moved : moved.filter(({ name }) => names.includes(name))
+/** Only the source knows its share groups, so it decides about retry topics unless it is lost. */
+async function selectTopics(target: Client, names: readonly string[], source?: Client): Promise<readonly MovedTopic[]> {
+  const all = await movedTopics(target)
+  if (names.length === 0) return all
+  const topics = { all, chosen: all.filter(({ name }) => names.includes(name)) }
+  return source === undefined ? withRelated(target, topics) : withRelated(source, topics, (topic) => topic.source)
 }
 
 /** The offsets are stored in the same change, so no crash leaves a promoted topic without them. */

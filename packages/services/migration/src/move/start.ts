@@ -1,4 +1,4 @@
-import { MillraceError, ZERO_UUID } from '@millrace/base'
+import { isRetryTopic, MillraceError, ZERO_UUID } from '@millrace/base'
 import type { Client, NewTopic } from '@millrace/client'
 import { firstProducerId, mirrorSourceText } from '@millrace/settings'
 import { outcomes } from '../clusters.ts'
@@ -6,6 +6,7 @@ import { translate } from '../follow/topic-settings.ts'
 import { chooseTopics } from './choose-topics.ts'
 import { brokerSettings, readClusterId, isUnknownSetting, otherCluster, otherSource, SAME_CLUSTER } from './identity.ts'
 import { type MovedTopic, movedTopics, SOURCE_CLUSTER, type TopicWithSettings, toValueMap } from './moved-topics.ts'
+import { copyName, parentTopic } from './related-topics.ts'
 
 export interface StartOptions {
   /** Names or patterns such as `orders*`; none for all topics. */
@@ -30,6 +31,8 @@ const IDS_OF_A_CLUSTER = 2 ** 40
 const DEFAULT_FIRST_ID = 32 * IDS_OF_A_CLUSTER
 const TAKEN =
   'there is another topic with this name, or a copy of one that was deleted at the source: delete it, or give the copies a prefix'
+const RETRIES_TAKEN =
+  'a group of this cluster uses this retry topic: delete it, or let the retries at the source finish before the promotion'
 const UNKNOWN = 'the source has no such topic, or it holds the state of its brokers'
 /** Topics in one request. */
 const CHUNK_SIZE = 200
@@ -45,19 +48,19 @@ export async function startMove(
   if (wrong !== null) throw new MillraceError('CONFIG_INVALID', wrong, { fix: SAME_CLUSTER })
   const { topics: chosen, unknown, denied, leftOut } = await chooseTopics(source, topics)
   const names = new Set((await target.admin.listTopics()).map(({ name }) => name))
-  const missing = chosen.filter(({ name }) => !names.has(prefix + name))
+  const all = chosen.map((topic) => ({ topic, name: copyName(topic.name, prefix) }))
+  const missing = all.filter(({ name }) => !names.has(name))
   if (missing.length > 0) await raiseProducerIds(source, target)
-  const failures = await create(target, missing, { prefix, clusterId })
-  const created = new Set(missing.map(({ name }) => prefix + name).filter((name) => !failures.has(name)))
+  const failures = await createWithParents(target, { all, missing }, clusterId)
+  const created = new Set(missing.map(({ name }) => name).filter((name) => !failures.has(name)))
   // Only now: a second command may have created a copy meanwhile, or this one with a request whose response was lost.
   const copies = new Map((await movedTopics(target)).map((one) => [one.name, one]))
   const known: string[] = []
   const refused = unknown.map((topic) => ({ topic, problem: denied.get(topic) ?? UNKNOWN }))
-  for (const one of chosen) {
-    const topic = prefix + one.name
+  for (const { topic: one, name: topic } of all) {
     if (created.has(topic)) continue
     if (isCopyOf(copies.get(topic), one, clusterId)) known.push(topic)
-    else refused.push({ topic, problem: failures.get(topic) ?? TAKEN })
+    else refused.push({ topic, problem: failures.get(topic)?.message ?? (isRetryTopic(topic) ? RETRIES_TAKEN : TAKEN) })
   }
   return { created: [...created], known, refused, ...(leftOut.length === 0 ? {} : { leftOut }) }
 }
@@ -68,38 +71,66 @@ export function isCopyOf(copy: MovedTopic | undefined, topic: TopicWithSettings,
   return copy.sourceId === topic.topicId || copy.sourceId === ZERO_UUID
 }
 
-interface Origin {
-  readonly prefix: string
-  readonly clusterId: string | null
+/** A topic of the source, and the name of its copy. */
+export interface NewCopy {
+  readonly topic: TopicWithSettings
+  readonly name: string
+}
+
+/** A schedule is created only beside the copy of its target. Another topic with that name must not get its records. */
+async function createWithParents(
+  target: Client,
+  { all, missing }: { readonly all: readonly NewCopy[]; readonly missing: readonly NewCopy[] },
+  clusterId: string,
+): Promise<ReadonlyMap<string, Error>> {
+  const origins = new Map(all.map(({ name, topic }) => [name, topic]))
+  const { parents = [], children = [] } = Object.groupBy(missing, ({ name }) =>
+    origins.has(parentTopic(name) ?? '') ? 'children' : 'parents',
+  )
+  const failures = await createCopies(target, parents, clusterId)
+  if (children.length === 0) return failures
+  const copies = new Map((await movedTopics(target)).map((one) => [one.name, one]))
+  const created = new Set(parents.map(({ name }) => name).filter((name) => !failures.has(name)))
+  const { ready = [], blocked = [] } = Object.groupBy(children, ({ name }) => {
+    const parent = parentTopic(name) as string
+    const isCopy =
+      created.has(parent) || isCopyOf(copies.get(parent), origins.get(parent) as TopicWithSettings, clusterId)
+    return isCopy ? 'ready' : 'blocked'
+  })
+  return new Map([
+    ...failures,
+    ...blocked.map(({ name }) => [name, new Error(`it belongs to ${parentTopic(name)}, which is not copied`)] as const),
+    ...(await createCopies(target, ready, clusterId)),
+  ])
 }
 
 /** Returns why copies were not created, by their names. */
-async function create(
+export async function createCopies(
   target: Client,
-  topics: readonly TopicWithSettings[],
-  origin: Origin,
-): Promise<ReadonlyMap<string, string>> {
+  topics: readonly NewCopy[],
+  clusterId: string | null,
+): Promise<ReadonlyMap<string, Error>> {
   const { admin } = target
   // A broker that is down at this moment must not cost the copies a replica for ever.
   const { brokers } = await admin.describeCluster({ includeFenced: true })
-  const failures = new Map<string, string>()
+  const failures = new Map<string, Error>()
   for (let from = 0; from < topics.length; from += CHUNK_SIZE) {
-    const some = topics.slice(from, from + CHUNK_SIZE).map((topic) => toMirrorTopic(topic, origin, brokers.length))
+    const some = topics.slice(from, from + CHUNK_SIZE).map((topic) => toMirrorTopic(topic, clusterId, brokers.length))
     const results = await outcomes(admin.createTopics(some).then(() => []))
     if (results.some((one) => isUnknownSetting(one, SOURCE_CLUSTER)))
-      return new Map([...failures, ...(await create(target, topics.slice(from), { ...origin, clusterId: null }))])
+      return new Map([...failures, ...(await createCopies(target, topics.slice(from), null))])
     for (const [at, { name }] of some.entries()) {
       const result = results[at]
-      if (result instanceof Error) failures.set(name, result.message)
+      if (result instanceof Error) failures.set(name, result)
     }
   }
   return failures
 }
 
-function toMirrorTopic(topic: TopicWithSettings, { prefix, clusterId }: Origin, brokers: number): NewTopic {
+function toMirrorTopic({ topic, name }: NewCopy, clusterId: string | null, brokers: number): NewTopic {
   const replicas = maxReplicas([topic])
   return {
-    name: prefix + topic.name,
+    name,
     partitions: topic.partitions.length,
     replicationFactor: Math.min(replicas, brokers),
     configs: {

@@ -14,7 +14,7 @@ import { maxReplicas, type StartOptions } from '../move/start.ts'
 import { differences } from './differences.ts'
 import { noteForNames, attentionNote, blockingNote, type PlanNote } from './notes.ts'
 import { closedGroups, inspectSource } from './source.ts'
-import { checkSelection, checkSettings, oldFormats, takenNames } from './topics.ts'
+import { checkDelayedDelivery, checkSelection, checkSettings, oldFormats, takenNames } from './topics.ts'
 
 export interface MovePlan {
   readonly topics: number
@@ -57,6 +57,7 @@ export async function planMove(
     ...checkDiskSpace(bytes, await readFreeBytes(target), topics),
     ...checkReplicas(maxReplicas(topics), ids.length),
     ...checkSettings(topics, { seconds: seconds ?? 0, here }),
+    ...(await checkDelayedDelivery(source, topics, typeof view.acls === 'string' ? [] : (view.acls ?? []))),
     ...view.notes,
     ...(await closedGroups(source, view)),
     ...differences({ ...view, here, prefix }),

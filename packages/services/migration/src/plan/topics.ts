@@ -1,10 +1,12 @@
-import { ZERO_UUID } from '@millrace/base'
-import type { BatchPosition, BatchReader, Client } from '@millrace/client'
+import { isDeliveryTopic, isRetryTopic, scheduleTarget, ZERO_UUID } from '@millrace/base'
+import type { Acl, BatchPosition, BatchReader, Client } from '@millrace/client'
 import { MALFORMED, wholeBatchBytes } from '@millrace/records'
 import { parseBoolean, type Properties } from '@millrace/settings'
+import { deniedTopics } from '../authorization.ts'
 import { type Translated, translate } from '../follow/topic-settings.ts'
 import type { ChosenTopics } from '../move/choose-topics.ts'
 import { movedTopics, type TopicWithSettings, toValueMap } from '../move/moved-topics.ts'
+import { copyName, parentTopic } from '../move/related-topics.ts'
 import { isCopyOf, type StartOptions } from '../move/start.ts'
 import { noteForNames, attentionNote, blockingNote, type PlanNote } from './notes.ts'
 
@@ -50,17 +52,56 @@ export async function takenNames(
 ): Promise<readonly PlanNote[]> {
   const own = new Set((await target.admin.listTopics()).map(({ name }) => name))
   const copies = new Map((await movedTopics(target)).map((one) => [one.name, one]))
-  const taken = topics.filter(
-    (one) => own.has(prefix + one.name) && !isCopyOf(copies.get(prefix + one.name), one, clusterId),
+  const taken = topics.flatMap((one) => {
+    const name = copyName(one.name, prefix)
+    return own.has(name) && !isCopyOf(copies.get(name), one, clusterId) ? name : []
+  })
+  const { retries = [], others = [] } = Object.groupBy(taken, (name) =>
+    isRetryTopic(parentTopic(name) ?? name) ? 'retries' : 'others',
   )
-  return noteForNames(
-    taken.map(({ name }) => prefix + name),
-    (list) =>
+  return [
+    ...noteForNames(others, (list) =>
       blockingNote(
         `Other topics have these names here: ${list}.`,
         'Delete them, or give the copies a prefix: --prefix old.',
       ),
+    ),
+    ...noteForNames(retries, (list) =>
+      attentionNote(
+        `Groups of this cluster use these topics, so the retries of the source are not copied: ${list}.`,
+        'Delete them, or let the retries at the source finish before the promotion.',
+      ),
+    ),
+  ]
+}
+
+/** The source does not list what the user may not describe, but the ACLs of its applications name such topics. */
+export async function checkDelayedDelivery(
+  source: Client,
+  topics: readonly TopicWithSettings[],
+  acls: readonly Acl[],
+): Promise<readonly PlanNote[]> {
+  const names = new Set(topics.map(({ name }) => name))
+  const granted = new Set(acls.flatMap((acl) => (acl.resourceType === 'topic' ? acl.resourceName : [])))
+  const unlisted = [...granted].filter(
+    (name) => !names.has(name) && (isRetryTopic(name) || names.has(scheduleTarget(name) ?? '')),
   )
+  return [
+    ...noteForNames(
+      [...names].filter((name) => isDeliveryTopic(name) || parentTopic(name) !== null),
+      (list) =>
+        attentionNote(
+          `These topics of delayed delivery are copied and promoted with their topics and groups: ${list}.`,
+          'Stop the scheduler of the source before the promotion.',
+        ),
+    ),
+    ...noteForNames([...(await deniedTopics(source, unlisted)).keys()], (list) =>
+      attentionNote(
+        `The source hides these topics from its user, so records that wait in them would not be copied: ${list}.`,
+        'Give it Read and DescribeConfigs on them.',
+      ),
+    ),
+  ]
 }
 
 /** Reads the first batch of each partition. */

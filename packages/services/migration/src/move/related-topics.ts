@@ -1,0 +1,95 @@
+// The topics of delayed delivery move with the topic or the group that they belong to.
+import { isRetryTopic, scheduleTarget, scheduleTopic, undeliverableTopic } from '@millrace/base'
+import { type Client, retryTopic } from '@millrace/client'
+import { outcomes } from '../clusters.ts'
+import { copyableGroups, findShareGroups } from '../follow/groups.ts'
+
+const UNDELIVERABLE = undeliverableTopic('')
+/** The suffix of the topic that records which dead letters were sent back. */
+const SENT_BACK = '.sent-back'
+
+/** The topic whose waiting or undeliverable records this one has; null for any other topic. */
+export function parentTopic(name: string): string | null {
+  if (!name.startsWith(UNDELIVERABLE)) return scheduleTarget(name)
+  return name.slice(UNDELIVERABLE.length, name.endsWith(SENT_BACK) ? -SENT_BACK.length : undefined)
+}
+
+/** The name that a topic with a parent gets if the parent has another name. */
+export function nameWithParent(name: string, parent: string): string {
+  if (scheduleTarget(name) !== null) return scheduleTopic(parent)
+  return undeliverableTopic(parent) + (name.endsWith(SENT_BACK) ? SENT_BACK : '')
+}
+
+/** The name of a topic's copy. A retry topic gets no prefix, because its group gets none. */
+export function copyName(name: string, prefix: string): string {
+  const parent = parentTopic(name)
+  if (parent !== null) return nameWithParent(name, copyName(parent, prefix))
+  return isRetryTopic(name) ? name : prefix + name
+}
+
+/** The retry topics among `names` whose groups read one of `topics` in this cluster, or whose offsets cannot be read. */
+export async function findRetryTopics(
+  client: Client,
+  names: readonly string[],
+  topics: readonly string[],
+): Promise<readonly string[]> {
+  const candidates = new Set(names.filter(isRetryTopic))
+  if (candidates.size === 0) return []
+  const hasRetries = (group: string): boolean => candidates.has(retryTopic(group))
+  const ids = (await copyableGroups(client)).map(({ groupId }) => groupId).filter(hasRetries)
+  const offsets = ids.length === 0 ? [] : await outcomes(client.admin.groups.offsetsOfAll(ids))
+  const read = new Set(topics)
+  const readers = ids.filter((_, at) => {
+    const all = offsets[at] ?? []
+    return all instanceof Error || all.some(({ topic }) => read.has(topic))
+  })
+  const queues = (await findShareGroups(client, topics)).filter(hasRetries)
+  return [...readers, ...queues].map(retryTopic)
+}
+
+interface Named {
+  readonly name: string
+}
+
+/**
+ * The chosen topics, and those of `all` that must move with them. `client` is the cluster whose groups decide about retry topics, and `nameThere` returns the
+ * name of a topic in it.
+ */
+export async function withRelated<T extends Named>(
+  client: Client,
+  { all, chosen }: { readonly all: readonly T[]; readonly chosen: readonly T[] },
+  nameThere: (topic: T) => string = ({ name }) => name,
+): Promise<readonly T[]> {
+  const root = (name: string): string => parentTopic(name) ?? name
+  const roots = new Set(chosen.map(({ name }) => root(name)))
+  const others = all.map(({ name }) => name).filter((name) => !roots.has(name))
+  for (const name of await findRetryTopics(client, others, chosen.map(nameThere).map(root))) roots.add(name)
+  return all.filter(({ name }) => roots.has(root(name)))
+}
+
+/** A topic of one cluster, and the name of its counterpart in the other. */
+export interface TopicPair {
+  readonly name: string
+  readonly counterpart: string
+}
+
+/** Those of `names` whose parent is a key of `topics`, which has the counterparts of each parent. */
+export function childTopics(
+  names: readonly string[],
+  topics: ReadonlyMap<string, readonly string[]>,
+): readonly TopicPair[] {
+  return names.flatMap((name) =>
+    (topics.get(parentTopic(name) ?? '') ?? []).map((parent) => ({ name, counterpart: nameWithParent(name, parent) })),
+  )
+}
+
+/** The topics of this cluster that belong to the keys of `topics`, or to the groups that read those. */
+export async function relatedPairs(
+  client: Client,
+  topics: ReadonlyMap<string, readonly string[]>,
+): Promise<readonly TopicPair[]> {
+  const names = (await client.admin.listTopics()).map(({ name }) => name)
+  const retries = await findRetryTopics(client, names, [...topics.keys()])
+  const parents = new Map([...topics, ...retries.map((name) => [name, [name]] as const)])
+  return [...retries.map((name) => ({ name, counterpart: name })), ...childTopics(names, parents)]
+}

@@ -1,0 +1,154 @@
+// A record that waits in a schedule must be delivered by exactly one cluster. The nodes deliver nothing while a topic or its schedule is a mirror. These
+// checks cover the other side.
+import { isRetryTopic, scheduleTarget } from '@millrace/base'
+import { type Client, retryTopic } from '@millrace/client'
+import { parseBoolean } from '@millrace/settings'
+import type { PartitionEnds } from './ends.ts'
+import { type MovedTopic, movedTopics, toValueMap } from './moved-topics.ts'
+import { parentTopic, relatedPairs } from './related-topics.ts'
+import { hasMembers } from './status.ts'
+
+const ENABLE = 'scheduler.enable'
+/** The group of `millrace scheduler`. It does not show which topics its members serve. */
+const SCHEDULER_GROUP = 'millrace-scheduler'
+/** A longer schedule is assumed to have waiting records, because producers wait while it is read. */
+const MAX_READ_RECORDS = 200_000
+
+/** The command that stops or starts the delivery to a topic of a Millrace cluster. */
+export function schedulerCommand(topic: string, enable: 'true' | 'false'): string {
+  return `millrace topic alter ${topic} --config ${ENABLE}=${enable}`
+}
+
+/** Finds what could deliver or schedule records at the source after the promotion of these copies. */
+export async function checkSourceSchedulers(
+  source: Client,
+  topics: readonly MovedTopic[],
+): Promise<{ readonly problems: readonly string[]; readonly note: string | null }> {
+  const problems = [...(await findRetryingGroups(source, topics))]
+  const unknown: string[] = []
+  for (const { source: schedule } of topics) {
+    const topic = scheduleTarget(schedule)
+    if (topic === null) continue
+    const state = await schedulerState(source, schedule)
+    if (state === 'stopped' || !(await hasWaitingRecords(source, schedule))) continue
+    if (state === 'unknown') unknown.push(topic)
+    else
+      problems.push(
+        `${topic}: scheduled records are waiting, and both clusters would deliver them. ${stopAtSource(topic, state)}`,
+      )
+  }
+  const note = `Scheduled records are waiting for ${unknown.join(', ')}. Do not run millrace scheduler for them at the source any more, or they are delivered twice.`
+  return { problems, note: unknown.length === 0 ? null : note }
+}
+
+/** The retries that such a group schedules at the source after the promotion would be lost. */
+async function findRetryingGroups({ admin }: Client, topics: readonly MovedTopic[]): Promise<readonly string[]> {
+  const names = new Set(topics.map(({ source }) => source).filter(isRetryTopic))
+  if (names.size === 0) return []
+  return (await admin.groups.list())
+    .filter((group) => names.has(retryTopic(group.groupId)) && hasMembers(group))
+    .map(({ groupId }) => `group ${groupId} has delayed retries, and still has members at the source: stop them`)
+}
+
+/** Reports the related topics of the source that a promotion of these copies would leave behind. */
+export async function findUncopied(
+  source: Client,
+  target: Client,
+  topics: readonly MovedTopic[],
+): Promise<readonly string[]> {
+  const copies = new Map<string, string[]>()
+  for (const { source: name, name: copy } of topics) copies.set(name, [...(copies.get(name) ?? []), copy])
+  const pairs = (await relatedPairs(source, copies)).filter(
+    ({ name, counterpart }) => copies.get(name)?.includes(counterpart) !== true,
+  )
+  if (pairs.length === 0) return []
+  const own = new Set((await target.admin.listTopics()).map(({ name }) => name))
+  const moved = new Map((await movedTopics(target)).map((one) => [one.name, one]))
+  const isLocal = (name: string): boolean => own.has(name) && !moved.has(name)
+  const problems: string[] = []
+  for (const { name, counterpart } of pairs) {
+    if (moved.get(counterpart)?.isPromoted === true) continue
+    const taken = [parentTopic(counterpart) ?? counterpart, counterpart].find(isLocal)
+    if (taken === undefined)
+      problems.push(`${name} is new at the source, and gets its copy within a minute: run this again then`)
+    else if (scheduleTarget(name) !== null && (await hasWaitingRecords(source, name)))
+      problems.push(
+        `${name} has waiting records, but cannot be copied, because ${taken} is another topic here: delete that, or wait until they are delivered`,
+      )
+  }
+  return problems
+}
+
+/** Neither side may deliver while the records of a schedule go back: the source would act on a part of them. */
+export async function checkFailback(
+  source: Client,
+  target: Client,
+  ends: readonly PartitionEnds[],
+): Promise<readonly string[]> {
+  const problems: string[] = []
+  for (const { topic: schedule, own, source: theirs } of ends) {
+    const [here, there] = [scheduleTarget(schedule.name), scheduleTarget(schedule.source)]
+    if (!schedule.isPromoted || here === null || there === null) continue
+    if ((await schedulerState(target, schedule.name)) !== 'stopped' && (await hasWaitingRecords(target, schedule.name)))
+      problems.push(
+        `${here}: scheduled records are waiting, and both clusters would deliver them. Run here: ${schedulerCommand(here, 'false')}`,
+      )
+    const state = (own ?? 0) > (theirs ?? 0) ? await schedulerState(source, schedule.source) : 'stopped'
+    if (state === 'nodes' || state === 'process')
+      problems.push(`${there}: the source must not deliver until its schedule is back. ${stopAtSource(there, state)}`)
+  }
+  return problems
+}
+
+/** What a failback has left undone about scheduled records. `incomplete` has the names of the topics that did not go back completely. */
+export async function failbackAdvice(
+  target: Client,
+  topics: readonly MovedTopic[],
+  incomplete: ReadonlySet<string>,
+): Promise<readonly string[]> {
+  const promoted = topics.filter(({ isPromoted }) => isPromoted)
+  if (promoted.length === 0) return []
+  const copies = new Set(topics.map(({ name }) => name))
+  const problems: string[] = []
+  for (const { name } of await relatedPairs(target, new Map(promoted.map((one) => [one.name, [one.source]])))) {
+    const topic = scheduleTarget(name)
+    if (topic === null) continue
+    if (copies.has(name) && (incomplete.has(name) || incomplete.has(topic)))
+      problems.push(
+        `${topic} and its schedule are not both complete at the source: keep its scheduler stopped, or it may repeat what was delivered or cancelled here`,
+      )
+    if (!copies.has(name) && (await hasWaitingRecords(target, name)))
+      problems.push(`${name} is not a copy, so its waiting records stay here: schedule them again at the source`)
+  }
+  return problems
+}
+
+/** Who delivers: the nodes of Millrace, or `millrace scheduler`. Apache Kafka shows such a process only while it is connected. */
+type SchedulerState = 'nodes' | 'process' | 'stopped' | 'unknown'
+
+async function schedulerState({ admin }: Client, schedule: string): Promise<SchedulerState> {
+  const setting = toValueMap(await admin.topicConfigs(scheduleTarget(schedule) as string)).get(ENABLE)
+  if (setting !== undefined) return parseBoolean(setting) ? 'nodes' : 'stopped'
+  // Millrace reports the setting only if it is set, but only Millrace marks a schedule as internal.
+  if ((await admin.describeTopic(schedule)).internal) return 'nodes'
+  const groups = await admin.groups.list()
+  return groups.some((group) => group.groupId === SCHEDULER_GROUP && hasMembers(group)) ? 'process' : 'unknown'
+}
+
+function stopAtSource(topic: string, state: 'nodes' | 'process'): string {
+  if (state === 'process')
+    return 'Stop millrace scheduler at the source. Afterwards, it may run there for other topics.'
+  return `Run at the source: ${schedulerCommand(topic, 'false')}`
+}
+
+async function hasWaitingRecords(client: Client, schedule: string): Promise<boolean> {
+  const ids = new Set<string>()
+  let read = 0
+  for await (const { key, value } of client.consumer({ assign: [{ topic: schedule }], until: 'end' })) {
+    const id = Buffer.from(key ?? []).toString('latin1')
+    if (value === null) ids.delete(id)
+    else ids.add(id)
+    if (++read > MAX_READ_RECORDS) return true
+  }
+  return ids.size > 0
+}
