@@ -1,4 +1,4 @@
-import { isInternalTopic, isoTime, randomUuid, topicNameProblem, type Uuid } from '@millrace/base'
+import { isInternalTopic, isoTime, randomUuid, scheduleTopic, topicNameProblem, type Uuid } from '@millrace/base'
 import type { TopicRestoreReport } from '@millrace/client'
 import {
   configRecord,
@@ -56,6 +56,7 @@ export async function restoreTopic(
   if (damage.length > 0) throw await damagedPoint(context, point, damage)
   const notes: string[] = []
   const created = planCopy(context, source, { request, topicId, notes })
+  notes.push(...scheduleNotes(source, name))
   if (!isDryRun) {
     const step = { attempt: context.attempt, step: 'topic', records: [], topics: [] } as const
     context.progress(`creating topic ${name}`)
@@ -83,6 +84,16 @@ export async function restoreTopic(
       .toSorted((one, other) => one.partition - other.partition),
     notes,
   }
+}
+
+/** A copy must not deliver old records unasked, because their consumers may have handled them since the point. */
+function scheduleNotes({ point, topic }: Source, name: string): readonly string[] {
+  const schedule = point.image.topicByName(scheduleTopic(topic.name))
+  if (!point.logs.some((log) => log.topicId === schedule?.id && log.endOffset > log.startOffset)) return []
+  const command = `millrace restore --topic ${scheduleTopic(topic.name)} --as ${scheduleTopic(name)} --at ${isoTime(point.takenMs)}`
+  return [
+    `Scheduled records that were waiting for ${topic.name} are not restored. To deliver them to ${name}, run this before anything is scheduled for it: ${command}`,
+  ]
 }
 
 /** The points in which to look for the topic, the newest first. */
