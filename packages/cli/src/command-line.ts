@@ -20,6 +20,7 @@ import {
 import { addTopic, addProduce, addConsume } from './command-line/topics.ts'
 import { expandPaths, Program } from './command-line/program.ts'
 import { addDeadLetters } from './command-line/dead-letters.ts'
+import { addScheduled, addScheduler } from './command-line/scheduled.ts'
 import { addQuery } from './command-line/query.ts'
 import { addGroup, addTransaction, addQuota, addAcl, addUser, addStreams } from './command-line/clients.ts'
 import { addCluster, addQuorum, addHealth, addDoctor, addChanges } from './command-line/cluster.ts'
@@ -59,6 +60,8 @@ export function createProgram(): Command {
   addQuery(program)
   addGroup(program)
   addDeadLetters(program)
+  addScheduled(program)
+  addScheduler(program)
   addTransaction(program)
   addQuota(program)
   addClusterFile(program)

@@ -35,6 +35,18 @@ describe('millrace acl', () => {
     expect(await acl(...none, '--json')).toEqual({ code: 0, stdout: '', stderr: '' })
   })
 
+  it('knows the retry topic of a worker, and the scheduler', async () => {
+    const names = async (options: string) =>
+      jsonLines(await acl('add', ...options.split(' '), '--user', 'u', '--dry-run', '--json')).map(
+        (one) => one['resourceName'],
+      )
+    for (const kind of ['consumer', 'queue'])
+      expect(await names(`--for ${kind} --topic a --group g --retry-topic __retry.g`)).toEqual(
+        expect.arrayContaining(['__retry.g', '__scheduled.__retry.g']),
+      )
+    expect(await names('--for scheduler --topic a')).toEqual(expect.arrayContaining(['a', '__scheduled.a']))
+  })
+
   it('grants and revokes the ACLs of a kind of application', async () => {
     const billing = '--for consumer --user billing --topic orders,returns,refunds-* --group billing'.split(' ')
     const listed = async () => jsonLines(await acl('list', '--user', 'billing', '--json'))

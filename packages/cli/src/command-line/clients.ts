@@ -131,6 +131,7 @@ const APPLICATION_KINDS: readonly ApplicationKind[] = [
   'consumer',
   'queue',
   'send-back',
+  'scheduler',
   'streams',
   'connector',
   'source-connector',
@@ -167,6 +168,7 @@ export function addAcl(program: Command): void {
       .option('--table <name,...>', 'with --for: the topics that a streams application reads as tables')
       .option('--output <name,...>', 'with --for: the topics to which the application writes results')
       .option('--dead-letter-topic <name>', 'with --for: the dead letter topic')
+      .option('--retry-topic <name>', 'with --for: the topic of delayed retries, __retry.GROUP')
       .option('--name <name>', 'with --for: the name of the streams application or connector')
   forResource(acl.command('list'))
     .description('list all ACLs, those of a user, or those that apply to a resource')

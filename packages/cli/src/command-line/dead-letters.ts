@@ -1,6 +1,6 @@
 import type { DeadLetterPosition } from '@millrace/client'
 import { type Command, InvalidArgumentError } from 'commander'
-import { positive, registryOption, unsigned, withCluster } from './options.ts'
+import { asksToDecode, positive, unsigned, withCluster, withDecoding } from './options.ts'
 
 export function addDeadLetters(program: Command): void {
   const deadLetters = program.command('dead-letters').description('list, show and send back dead letters')
@@ -9,19 +9,13 @@ export function addDeadLetters(program: Command): void {
     .description('count the dead letters in a topic by cause')
     .option('--origin <topic>', 'select the dead letters that were read from this topic')
     .action(async (topic, options) => (await load()).listDeadLetters(topic, options))
-  withFilters(deadLetters.command('show <topic>'))
+  const show = withFilters(deadLetters.command('show <topic>'))
     .description('print dead letters with their origin, error, key, value and headers')
     .option('--origin <topic>', 'select the dead letters that were read from this topic')
     .option('--limit <count>', 'print at most this many; 0 prints all', unsigned, 10)
-    .option(
-      '--decode',
-      'decode keys and values that use a schema registry also with --json, and fail if the registry is unavailable',
-    )
-    .addOption(registryOption())
-    .action(async (topic, options, command: Command) => {
-      const decode = options.decode === true || command.getOptionValueSource('registry') === 'cli'
-      return (await load()).showDeadLetters(topic, { ...options, decode })
-    })
+  withDecoding(show).action(async (topic, options, command: Command) =>
+    (await load()).showDeadLetters(topic, { ...options, decode: asksToDecode(command) }),
+  )
   withFilters(deadLetters.command('send-back <topic>'))
     .description('send dead letters back to the topic they were read from, each exactly once')
     .requiredOption('--origin <topic>', 'the topic that gets its records back, as shown by list')

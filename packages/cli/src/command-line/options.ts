@@ -71,3 +71,18 @@ export function registryOption(): Option {
     'schema registry URL, optionally with USER:PASSWORD@ (default: schema.registry.url in --command-config, or http://127.0.0.1:8081)',
   ).env('MILLRACE_REGISTRY')
 }
+
+/** The options of a command that decodes records for people by default. */
+export function withDecoding(command: Command): Command {
+  return command
+    .option(
+      '--decode',
+      'decode keys and values that use a schema registry also with --json, and fail if the registry is unavailable',
+    )
+    .addOption(registryOption())
+}
+
+/** A registry on the command line implies `--decode`. */
+export function asksToDecode(command: Command): boolean {
+  return command.getOptionValue('decode') === true || command.getOptionValueSource('registry') === 'cli'
+}

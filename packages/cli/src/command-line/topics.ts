@@ -92,6 +92,16 @@ export function addProduce(program: Command): void {
     .addOption(registryOption())
     .option('-p, --partition <number>', 'partition to produce to (default: chosen by key)', unsigned)
     .addOption(
+      new Option('--deliver-after <duration>', 'schedule the records with this delay, such as 30m').conflicts(
+        'deliverAt',
+      ),
+    )
+    .option('--deliver-at <time>', 'schedule the records for this time, such as 2026-01-31T12:00:00Z')
+    .option(
+      '--schedule-id <id>',
+      'ID of the scheduled record given with --value; replaces a waiting record with this ID',
+    )
+    .addOption(
       new Option('--acks <acks>', 'required acknowledgements: all in-sync replicas, the leader (1) or none (0)')
         .choices(['all', '1', '0'])
         .default('all'),

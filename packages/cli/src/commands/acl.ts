@@ -20,6 +20,7 @@ interface AclOptions extends ClusterOptions {
   readonly table?: string
   readonly output?: string
   readonly deadLetterTopic?: string
+  readonly retryTopic?: string
   readonly name?: string
   readonly dryRun?: boolean
   readonly ifExists?: boolean
@@ -40,6 +41,7 @@ const APPLICATION_FLAGS: Readonly<Record<string, string>> = {
   group: '--group',
   transactionalId: '--transactional-id',
   deadLetterTopic: '--dead-letter-topic',
+  retryTopic: '--retry-topic',
   name: '--name',
 }
 
@@ -101,10 +103,10 @@ function buildAcls(options: AclOptions): readonly Acl[] {
 type Grant = Omit<Acl, 'principal' | 'host'>
 
 function listedAcls(options: AclOptions): readonly Grant[] {
-  const { allow, deny, prefixed = false, table, output, deadLetterTopic, name } = options
-  if ([table, output, deadLetterTopic, name].some((value) => value !== undefined))
+  const { allow, deny, prefixed = false, table, output, deadLetterTopic, retryTopic, name } = options
+  if ([table, output, deadLetterTopic, retryTopic, name].some((value) => value !== undefined))
     throw new UsageError(
-      '--table, --output, --dead-letter-topic and --name require --for.',
+      '--table, --output, --dead-letter-topic, --retry-topic and --name require --for.',
       'Add --for KIND, or use --topic.',
     )
   const resources = parseResources(options)
@@ -127,14 +129,23 @@ function listedAcls(options: AclOptions): readonly Grant[] {
 }
 
 function applicationAcls(kind: ApplicationKind, user: string, options: AclOptions): readonly Grant[] {
-  const { group, transactionalId, deadLetterTopic, name } = options
+  const { group, transactionalId, deadLetterTopic, retryTopic, name } = options
   const [topics, tables, outputs] = [options.topic, options.table, options.output].map(topicNames)
   if (options.prefixed === true)
     throw new UsageError(
       '--prefixed cannot be used with --for.',
       "End a name with * instead, as in --topic 'orders-*'.",
     )
-  const parameters = Object.entries({ topics, tables, outputs, group, transactionalId, deadLetterTopic, name })
+  const parameters = Object.entries({
+    topics,
+    tables,
+    outputs,
+    group,
+    transactionalId,
+    deadLetterTopic,
+    retryTopic,
+    name,
+  })
   try {
     return aclsFor({ user, kind, ...Object.fromEntries(parameters.filter(([, value]) => value !== undefined)) })
   } catch (error) {

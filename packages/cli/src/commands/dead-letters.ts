@@ -1,4 +1,4 @@
-import { commandText, pluralize, parseDuration, MillraceError, terminalText } from '@millrace/base'
+import { commandText, pluralize, parseDuration, MillraceError } from '@millrace/base'
 import type {
   Client,
   DeadLetter,
@@ -8,12 +8,12 @@ import type {
   DeadLetterProgress,
   SendBackResult,
 } from '@millrace/client'
-import type { DecodedPart, DecodedRecord } from '@millrace/query'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { partlyDone, UsageError } from '../failure.ts'
 import { note, print, printJson, printTable, displayName, writeOut } from '../output.ts'
 import { boundaryOffsets, requireTopic } from '../boundary-offsets.ts'
-import { jsonData, jsonLine } from '../record-text.ts'
+import { contentRows, type Decoded, detailLines, openDecoder, timeText } from '../record-details.ts'
+import { jsonLine } from '../record-text.ts'
 import type { DecodeOptions } from '../schemas/consumed-records.ts'
 import { onShutdownSignal } from '../signals.ts'
 import { parseTimeArgument } from '../times.ts'
@@ -26,10 +26,6 @@ interface FilterOptions extends ClusterOptions, Omit<DeadLetterFilter, 'since' |
 interface ShowOptions extends FilterOptions, DecodeOptions {
   readonly limit: number
 }
-
-type Decoded = DecodedRecord['decoded']
-
-const NOT_DECODED: Decoded = { key: null, value: null }
 
 interface SendOptions extends FilterOptions {
   readonly origin: string
@@ -111,32 +107,14 @@ export async function showDeadLetters(topic: string, options: ShowOptions): Prom
     let count = 0
     for await (const letter of client.deadLetters.read(topic, filter)) {
       if (count === options.limit && count > 0) return note('There are more dead letters. --limit 0 prints all.')
-      const decoded = await decode(letter)
+      // The schemas belong to the subjects of the origin.
+      const decoded = await decode({ ...letter, topic: letter.origin ?? letter.topic })
       if (options.json === true) await writeOut(letterJson(letter, decoded))
       else await writeOut(`${count === 0 ? '' : '\n'}${letterText(letter, decoded)}`)
       count++
     }
     if (count === 0) await reportNoMatch(client, topic, options)
   })
-}
-
-/** Scripts get the bytes unless they ask for more. People see dead letters even without the registry, whose outage may be their cause. */
-async function openDecoder(options: ShowOptions): Promise<(letter: DeadLetter) => Promise<Decoded>> {
-  const isRequired = options.decode === true
-  if (options.json === true && !isRequired) return async () => NOT_DECODED
-  const giveUp = (error: Error): null => {
-    if (isRequired) throw error
-    note(`Keys and values are not decoded; check --registry. ${displayName(error.message)}`)
-    return null
-  }
-  const { openDecode } = await import('../schemas/consumed-records.ts')
-  let decode = await openDecode({ ...options, decode: true }).catch(giveUp)
-  return async (letter) => {
-    // The schemas belong to the subjects of the origin.
-    const records = await decode?.([{ ...letter, topic: letter.origin ?? letter.topic }]).catch(giveUp)
-    if (records === null) decode = null
-    return records?.[0]?.decoded ?? NOT_DECODED
-  }
 }
 
 function letterJson({ key, value, headers, ...facts }: DeadLetter, decoded: Decoded): string {
@@ -152,7 +130,7 @@ const STATES = {
 
 function letterText(letter: DeadLetter, decoded: Decoded): string {
   const { origin, originPartition, originOffset, writer, timesSentBack } = letter
-  const rows: (readonly [string, string | number | null])[] = [
+  return detailLines([
     ['Dead letter', `${letter.partition}:${letter.offset} (${STATES[letter.state]})`],
     ['Time', timeText(letter.timestamp)],
     [
@@ -164,14 +142,9 @@ function letterText(letter: DeadLetter, decoded: Decoded): string {
     ['Sent back', timesSentBack === 0 ? null : `${pluralize(timesSentBack, 'time')} before`],
     ['Cause', letter.cause],
     ['Error', errorText(letter)],
-    ['Key', partText(letter.key, decoded.key)],
-    ['Value', partText(letter.value, decoded.value)],
-    ...letter.headers.map(({ key, value }) => ['Header', `${key}=${dataText(value)}`] as const),
+    ...contentRows(letter, decoded),
     ...((letter.stack || null)?.split('\n').map((line, at) => [at === 0 ? 'Stack' : '', line] as const) ?? []),
-  ]
-  return rows
-    .map(([name, text]) => (text === null ? '' : `${name.padEnd(13)}${terminalText(`${text}`, '\t')}\n`))
-    .join('')
+  ])
 }
 
 export async function sendDeadLettersBack(topic: string, options: SendOptions): Promise<void> {
@@ -279,21 +252,4 @@ function errorText({ error, message }: Pick<DeadLetterCause, 'error' | 'message'
 
 function oneLine(text: string | null): string {
   return text?.replaceAll(/\s+/g, ' ') ?? '-'
-}
-
-function timeText(timestamp: number): string {
-  const date = new Date(timestamp)
-  return timestamp < 0 || Number.isNaN(date.getTime()) ? '-' : date.toISOString().replace(/\.\d+/, '')
-}
-
-function partText(bytes: Uint8Array | null, decoded: DecodedPart | null): string {
-  if (decoded === null) return dataText(bytes)
-  return decoded.error === null
-    ? (decoded.text ?? dataText(bytes))
-    : `${dataText(bytes)} (not decoded: ${decoded.error})`
-}
-
-function dataText(bytes: Uint8Array | null): string {
-  const data = jsonData(bytes)
-  return data === null ? '(null)' : typeof data === 'string' ? data : `(base64) ${data.base64}`
 }

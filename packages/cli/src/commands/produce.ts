@@ -5,12 +5,14 @@ import { type Codec, MillraceError } from '@millrace/base'
 import type { Producer, ProducerRecord } from '@millrace/client'
 import { commandProcess } from '../command-process.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
+import { type DeliveryOptions, parseDelivery } from '../delivery-options.ts'
 import { report, UsageError } from '../failure.ts'
 import { inputLines } from '../input-lines.ts'
 import { separatorBytes } from '../key-separator.ts'
 import { LineProducer } from '../line-producer.ts'
-import { note, print, printError, printJson } from '../output.ts'
+import { displayName, note, print, printError, printJson } from '../output.ts'
 import { pairList } from '../pairs.ts'
+import { timeText } from '../record-details.ts'
 import type { Encode, EncodeOptions, RecordEncoder } from '../schemas/record-encoder.ts'
 import { signalExitCode, onShutdownSignal } from '../signals.ts'
 import { BYTES, decodeInput, LineNotes } from '../text-encoding.ts'
@@ -18,7 +20,7 @@ import { BYTES, decodeInput, LineNotes } from '../text-encoding.ts'
 /** How much of the first and last line is inspected. */
 const EDGE_BYTES = 200
 
-interface ProduceOptions extends ClusterOptions, EncodeOptions {
+interface ProduceOptions extends ClusterOptions, EncodeOptions, DeliveryOptions {
   readonly value?: string
   readonly key?: string
   readonly header?: readonly string[]
@@ -49,7 +51,8 @@ export async function produce(topic: string, options: ProduceOptions): Promise<v
   if (options.value !== undefined && hasInput())
     note('Standard input is ignored because --value is given. Omit --value to produce its lines.')
   const acks = options.acks === 'all' ? 'all' : options.acks === '1' ? 1 : 0
-  const target = options.partition === undefined ? { topic } : { topic, partition: options.partition }
+  const delivery = parseDelivery(options)
+  const target = { topic, ...(options.partition !== undefined && { partition: options.partition }), ...delivery }
   const headers = pairList(options.header).map(([key, value]) => ({ key, value }))
   const base = headers.length === 0 ? target : { ...target, headers }
   const encoder = await encoderFor(topic, options)
@@ -62,6 +65,12 @@ export async function produce(topic: string, options: ProduceOptions): Promise<v
       key: part(options.key, encoder.key),
       value: part(options.value, encoder.value),
     })
+    if (delivery !== null) {
+      const { scheduleId = '' } = delivery
+      const dueMs = 'deliverAt' in delivery ? delivery.deliverAt : sent.timestamp + Math.ceil(delivery.deliverAfter)
+      if (options.json === true) return printJson({ topic, scheduleId, dueMs })
+      return print(`Scheduled ${displayName(scheduleId)} for ${timeText(dueMs)}.\n`)
+    }
     if (options.json === true) return printJson(sent)
     const offset = sent.offset < 0 ? 'a record' : `offset ${sent.offset}`
     print(`Wrote ${offset} of partition ${sent.partition}.\n`)

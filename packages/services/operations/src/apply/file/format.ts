@@ -68,6 +68,7 @@ const APPLICATION = refine(
       group: [text, 'Its group.', 'groupId'],
       transactionalId: [text, 'Its transactional ID.'],
       deadLetterTopic: [text, 'Its dead letter topic.'],
+      retryTopic: [text, 'The topic of its delayed retries, `__retry.GROUP`.'],
       name: [text, 'The name of a streams application or a connector.'],
     },
     ['kind'],

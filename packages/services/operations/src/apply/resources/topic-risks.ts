@@ -64,8 +64,10 @@ function dataLoss({ name, partitions }: TopicMetadata, message: string, cutoff: 
   }
 }
 
-export function deletionRisk(topic: TopicMetadata): StepRisk {
-  return dataLoss(topic, 'all its records are deleted', ALL)
+/** Only Millrace, which lists a schedule topic as internal, deletes it with its target. */
+export function deletionRisk(topic: TopicMetadata, schedule: TopicMetadata | undefined): StepRisk {
+  const scheduled = schedule?.internal === true ? ', and so are those scheduled for it' : ''
+  return dataLoss(topic, `all its records are deleted${scheduled}`, ALL)
 }
 
 /** A hash has the same remainder for both counts in gcd(from, to) of `to` cases. */

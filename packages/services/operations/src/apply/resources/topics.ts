@@ -1,4 +1,12 @@
-import { listText, MillraceError, toChunks, topicCollisionKey, topicNameProblem, ZERO_UUID } from '@millrace/base'
+import {
+  listText,
+  MillraceError,
+  scheduleTopic,
+  toChunks,
+  topicCollisionKey,
+  topicNameProblem,
+  ZERO_UUID,
+} from '@millrace/base'
 import {
   aclsFor,
   type Admin,
@@ -86,7 +94,7 @@ export const topics: Resource<State> = {
           phase: 'delete topics',
           operation: DELETE,
           item: topic,
-          risks: [deletionRisk(topic)],
+          risks: [deletionRisk(topic, existing.get(scheduleTopic(name)))],
         })
     }
     const isImplied = impliedTopics(planning.file)
