@@ -15,6 +15,7 @@ const RUNS: readonly (Omit<ManyOptions, 'seconds'> & { readonly first: number })
   { scenario: 'disks', first: 1, count: 17 },
   { scenario: 'clocks', first: 1, count: 12 },
   { scenario: 'operators', first: 1, count: 12 },
+  { scenario: 'schedules', first: 1, count: 10 },
 ]
 
 // Calls between the modules of a bundle are cheaper. The first run compares the bundle's digests with golden.json, which the sources wrote.

@@ -14,6 +14,7 @@ import { RAFT_BUGS } from './raft-bugs.ts'
 import { REPLICATION_BUGS } from './replication-bugs.ts'
 import { RESILIENCE_BUGS } from './resilience-bugs.ts'
 import { RESTORE_BUGS } from './restore-bugs.ts'
+import { SCHEDULE_BUGS } from './schedule-bugs.ts'
 import { STORAGE_BUGS } from './storage-bugs.ts'
 import { TIERED_BUGS } from './tiered-bugs.ts'
 import { TRANSACTION_BUGS } from './transaction-bugs.ts'
@@ -34,6 +35,7 @@ export const BUG_GROUPS: ReadonlyMap<string, readonly PlantedBug[]> = new Map([
   ['queues', QUEUE_BUGS],
   ['tiered', TIERED_BUGS],
   ['restores', RESTORE_BUGS],
+  ['schedules', SCHEDULE_BUGS],
   ['migration', MIGRATION_BUGS],
   ['moves', MOVE_BUGS],
   ['resilience', RESILIENCE_BUGS],

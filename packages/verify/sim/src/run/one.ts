@@ -75,11 +75,16 @@ export function describePlan(plan: Plan): string {
     ...(plan.tiered === undefined ? [] : [describeTiered(plan.tiered)]),
     ...(plan.isMoving === true ? [`migration: ${drawMigrationPlan(plan.seed).trap}`] : []),
     ...(plan.restores === undefined ? [] : [`restores ${JSON.stringify(plan.restores)}`]),
+    ...(plan.schedules === undefined ? [] : [`schedules ${JSON.stringify(plan.schedules)}`, describeClocks(plan)]),
     ...(plan.limits === undefined ? [] : [describeLimits(plan.limits)]),
     `network ${JSON.stringify(plan.network)}`,
     `disk ${JSON.stringify(plan.disk)}`,
     ...plan.acts.map((action) => `${(action.atUs / 1e6).toFixed(6).padStart(11)}  ${describeAction(action)}`),
   ].join('\n')
+}
+
+function describeClocks({ nodes }: Plan): string {
+  return `errors of the clocks at the start: ${nodes.map(({ wallOffsetMs }) => `${wallOffsetMs} ms`).join(', ')}`
 }
 
 function describeReport(report: RunReport): string {

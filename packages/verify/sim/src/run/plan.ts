@@ -5,6 +5,7 @@ import type { ConsumersPlan } from '../workload/consumers/plan.ts'
 import type { ProgramPlan } from '../workload/programs/plan.ts'
 import type { TieredPlan } from '../workload/tiered/plan.ts'
 import type { QueuesPlan } from '../workload/queues/plan.ts'
+import type { SchedulesPlan } from '../workload/schedules/plan.ts'
 import type { Action } from './action.ts'
 
 /** Faults of a whole node. They hit the active controller, or a broker that is not. */
@@ -159,6 +160,8 @@ export interface Plan {
   readonly tiered?: TieredPlan
   /** The loss of the cluster, and its restore from the bucket. Absent in plans without them. */
   readonly restores?: RestoresPlan
+  /** Programs that schedule records. Absent in plans without them. */
+  readonly schedules?: SchedulesPlan
   /** Absent in plans with the limits of production. */
   readonly limits?: SmallLimits
   /** Nodes that stay down after the faults have ended. The cluster must work without them. */

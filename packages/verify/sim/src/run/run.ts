@@ -10,6 +10,7 @@ import { brokerIds } from './real-clients.ts'
 import type { RunReport } from './report.ts'
 import { RestoresRun } from './restores-run.ts'
 import type { ScenarioName } from './scenarios.ts'
+import { SchedulesRun } from './schedules-run.ts'
 import { Simulation } from './simulation.ts'
 import { tableValues } from './small-limits.ts'
 
@@ -32,13 +33,19 @@ export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<Run
 }
 
 async function simulationOf(plan: Plan): Promise<Simulation> {
-  const { restores } = plan
-  if ((plan.tiered ?? restores) !== undefined) await preloadModules()
+  const { restores, schedules } = plan
+  if ((plan.tiered ?? restores ?? schedules) !== undefined) await preloadModules()
   if (restores !== undefined)
     return new Simulation(
       plan,
       async () => undefined,
       (_, deps) => new RestoresRun(plan, restores, deps),
+    )
+  if (schedules !== undefined)
+    return new Simulation(
+      plan,
+      async () => undefined,
+      (_, deps) => new SchedulesRun(schedules, deps),
     )
   if ((plan.lasting ?? plan.consumers ?? plan.queues ?? plan.tiered) !== undefined)
     return new Simulation(plan, async () => undefined)

@@ -312,6 +312,7 @@ const SCENARIOS = {
   'tier-handovers': none,
   restores: none,
   clocks: none,
+  schedules: none,
   mixed: none,
 }
 

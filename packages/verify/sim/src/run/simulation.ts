@@ -12,6 +12,7 @@ import { type UserLoadDeps, UserWorkload } from '../user/user-workload.ts'
 import { COMPACTED_TOPIC } from '../workload/compacted/compacted-topic.ts'
 import { releasingSignals } from '../workload/programs/client-process.ts'
 import { COMPACTED_STEPS } from '../workload/restores/ledger.ts'
+import { SCHEDULE_TOPIC } from '../workload/schedules/plan.ts'
 import { createWorkload } from '../workload/workload.ts'
 import { clientsEndUs, compactedMigrationTopics } from './migration-plan.ts'
 import { AcceptedLosses } from './accepted-loss.ts'
@@ -161,8 +162,9 @@ export class Simulation implements NodeWatcher {
   }
 
   private async phases(): Promise<void> {
-    const { queues, tiered, restores, hasOperators } = this.plan
-    if ((queues ?? tiered ?? restores ?? hasOperators) !== undefined) this.scenarioRun = this.selectScenarioRun()
+    const { queues, tiered, restores, schedules, hasOperators } = this.plan
+    if ((queues ?? tiered ?? restores ?? schedules ?? hasOperators) !== undefined)
+      this.scenarioRun = this.selectScenarioRun()
     this.cluster.startAll()
     this.nemesis.start()
     for (const file of this.plan.foreign ?? [])
@@ -327,7 +329,12 @@ export class Simulation implements NodeWatcher {
       peek: (node, path, at, into) => this.cluster.node(node).machine.storage.peek(path, at, into),
       damaged: (node) => this.faultBudget.isCorrupt(node),
       wipes: (node) => this.faultBudget.wipeCount(node),
-      compacted: [...compactedMigrationTopics(this.plan), ...compactedQueueTopics(this.plan.queues), COMPACTED_STEPS],
+      compacted: [
+        ...compactedMigrationTopics(this.plan),
+        ...compactedQueueTopics(this.plan.queues),
+        COMPACTED_STEPS,
+        SCHEDULE_TOPIC,
+      ],
       fsync: !this.losses.inPageCache,
       requestedMinimums: (name) =>
         this.workload.history.flatMap(({ topic, minInSync, outcome }) =>

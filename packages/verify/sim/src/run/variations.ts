@@ -15,6 +15,7 @@ import { withConsumers, withMigration, withPrograms } from './real-clients.ts'
 import { withRestores, withSlowBackups } from './restore-plans.ts'
 import { withRestorePoints } from './restore-points-plan.ts'
 import type { ScenarioName } from './scenarios.ts'
+import { withSchedules } from './schedules-plan.ts'
 import { withTierHandovers, withTiers } from './tiered-plan.ts'
 
 type Variation = (plan: Plan) => Plan
@@ -52,6 +53,7 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   'tier-handovers': withTierHandovers,
   restores: withRestorePoints,
   clocks: withWrongClocks,
+  schedules: withSchedules,
   'lasting-fault': withLastingFault,
   'odd-names': (plan) => withForeignFiles(withDrawnNames(until(plan, 20 * S))),
   'new-topics': withNewTopics,
