@@ -24,6 +24,7 @@ const PAGES: readonly (readonly [address: string, hasMarkup: boolean])[] = [
   [`/topics/orders?filter=${GROUP}`, false],
   ['/topics/orders/partitions', false],
   ['/topics/orders/consumers', true],
+  ['/topics/orders/scheduled', true],
   ['/topics/orders/settings', false],
   ['/topics/orders/access', false],
   ['/groups', true],
@@ -60,6 +61,9 @@ describe.skipIf(CHROMIUM === undefined)('a page of the console', () => {
     })
     await using client = createClient({ bootstrap: cluster.bootstrap, clientId: MARKUP })
     await client.admin.groups.alterOffsets(MARKUP, [{ topic: 'orders', partition: 0, offset: 0 }])
+    await client
+      .producer()
+      .send({ topic: 'orders', key: MARKUP, value: MARKUP, scheduleId: MARKUP, deliverAfter: '1h' })
     await client.admin.quotas.alter([{ entity: { clientId: MARKUP }, quotas: { producer_byte_rate: 1_000_000 } }])
     const schema = JSON.stringify({ type: 'record', name: 'Order', doc: MARKUP, fields: [] })
     const headers = { 'content-type': 'application/json' }

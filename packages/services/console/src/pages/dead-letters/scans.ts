@@ -110,8 +110,7 @@ export async function getOrStart<T>(
   const name = JSON.stringify(key)
   let scan = scans.touch(visitor, name)
   if (scan === null) {
-    if (!scans.canStart(visitor))
-      throw new PageError(503, 'Too many dead letter topics are being read.', 'Try again in a minute.')
+    if (!scans.canStart(visitor)) throw new PageError(503, 'Too many topics are being read.', 'Try again in a minute.')
     scan = new Scan(call, freshMs)
     scans.add(visitor, name, scan)
   } else if (scan.isStale && scans.canStart(visitor)) scan.repeat()

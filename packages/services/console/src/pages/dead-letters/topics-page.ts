@@ -4,8 +4,8 @@ import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts
 import { connectorsFor } from '../pipeline/connectors.ts'
 import { countRecords } from '../topic/record-count.ts'
 
-/** `orders.dead`, `dlq.billing`, `orders-dlt`, `ordersDLQ`, `deadletter-queue`, but not `deadlines`. */
-const USUAL_NAME = /(?:^|[._-])(?:dead|dlt)(?:$|[._-])|dlq|dead-?letter/i
+/** `orders.dead`, `dlq.billing`, `orders-dlt`, `ordersDLQ`, `deadletter-queue`, `__undeliverable.orders`, but not `deadlines`. */
+const USUAL_NAME = /(?:^|[._-])(?:dead|dlt)(?:$|[._-])|dlq|dead-?letter|^__undeliverable\./i
 /** The topics that record which dead letters were sent back. */
 const PROGRESS_SUFFIX = '.sent-back'
 
@@ -28,7 +28,10 @@ async function view(request: PageRequest): Promise<PageView> {
     title: 'Dead letters',
     main: html`<section class="say">
         <h1>${rows.length === 0 ? 'No dead letter topics found' : pluralize(rows.length, 'dead letter topic')}</h1>
-        <p>Listed are the dead letter queues of connectors, and topics with dead, dlq or dlt in their names.</p>
+        <p>
+          Listed are the dead letter queues of connectors and the scheduler, and topics with dead, dlq or dlt in their
+          names.
+        </p>
         <form class="bar" action="/dead-letters">
           <label for="topic">Open another topic</label>
           <input id="topic" name="topic" required />

@@ -1,4 +1,14 @@
-import { pluralize, countText, html, type Markup, nearestName, sizeText, speedText } from '@millrace/base'
+import {
+  pluralize,
+  countText,
+  html,
+  type Markup,
+  nearestName,
+  scheduleTarget,
+  scheduleTopic,
+  sizeText,
+  speedText,
+} from '@millrace/base'
 import type { ClusterSnapshot, TopicState } from '@millrace/diagnostics'
 import { buildUrl, type PageRequest, type PageView, PageError } from '../page.ts'
 import { keptText } from '../topics/topics-page.ts'
@@ -8,6 +18,7 @@ const TABS = {
   messages: 'Messages',
   partitions: 'Partitions',
   consumers: 'Consumers',
+  scheduled: 'Scheduled',
   settings: 'Configuration',
   access: 'ACLs',
 } as const
@@ -19,7 +30,8 @@ export async function resolveTopic({ params, snapshot, visitor }: PageRequest): 
   const { topic: name = '' } = params
   const known = snapshot.topics.get(name)
   if (known !== undefined) return known
-  const found = await visitor.client.admin.describeTopic(name).catch(() => null)
+  // A request for a schedule topic would create it.
+  const found = scheduleTarget(name) === null ? await visitor.client.admin.describeTopic(name).catch(() => null) : null
   if (found === null) throw unknownTopic(name, snapshot)
   return {
     name,
@@ -97,9 +109,11 @@ function renderTabs(topic: TopicState, snapshot: ClusterSnapshot, current: Topic
     partitions: partitionsMark(topic),
     consumers: consumersMark(topic, snapshot),
   }
+  const hasSchedule = current === 'scheduled' || snapshot.topics.has(scheduleTopic(topic.name))
+  const tabs = Object.entries(TABS).filter(([tab]) => tab !== 'scheduled' || hasSchedule)
   return html`<nav aria-label="Topic">
     <ul class="tabs">
-      ${Object.entries(TABS).map(
+      ${tabs.map(
         ([tab, name]) =>
           html`<li>
             <a

@@ -7,6 +7,7 @@ import { deleteRecords } from './partitions/delete-records.ts'
 import { deleteTopic } from './partitions/delete-topic.ts'
 import { partitionsPage } from './partitions/partitions-page.ts'
 import { raisePartitions } from './partitions/raise-partitions.ts'
+import { scheduledPage } from './scheduled/scheduled-page.ts'
 import { changeSetting, settingsPage } from './settings/settings-page.ts'
 
 /** The pages of one topic, and that of a new one. */
@@ -17,6 +18,7 @@ export const TOPIC_PAGES: readonly Page[] = [
   { ...messagesPage, path: '/topics/:topic/messages' },
   partitionsPage,
   consumersPage,
+  scheduledPage,
   settingsPage,
   topicAccessPage,
 ]

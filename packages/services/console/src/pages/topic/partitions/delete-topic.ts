@@ -1,4 +1,13 @@
-import { commandText, pluralize, countText, ErrorCode, html, type Markup, sizeText } from '@millrace/base'
+import {
+  commandText,
+  pluralize,
+  countText,
+  ErrorCode,
+  html,
+  type Markup,
+  scheduleTopic,
+  sizeText,
+} from '@millrace/base'
 import { KafkaError } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
 import { changePanel } from '../../change-panel.ts'
@@ -17,7 +26,7 @@ import { sameTopic } from '../same-topic.ts'
 const MAX_GROUPS = 5
 
 /** Shows what is lost with a topic. Its name must be typed. */
-export function deletionPanel(topic: TopicState, { visitor }: PageRequest): Markup {
+export function deletionPanel(topic: TopicState, { visitor, snapshot }: PageRequest): Markup {
   const { name, id, bytesOnDisks, groups, isInternal } = topic
   const records = countRecords(topic)
   const remoteBytes = sumRemoteBytes(topic)
@@ -29,6 +38,7 @@ export function deletionPanel(topic: TopicState, { visitor }: PageRequest): Mark
       title: `Delete topic ${name}`,
       effect: html`Its ${records === null ? 'records' : pluralize(records, 'record')}${size} are deleted and cannot be
       recovered.
+      ${snapshot.topics.get(scheduleTopic(name))?.isInternal === true && 'So are the records that are scheduled for it.'}
       ${groups.length > 0 && `${countText(groups.length)} ${groups.length === 1 ? 'group reads' : 'groups read'} it: ${readers}.`}`,
       command: `millrace topic delete ${commandText(name)}`,
       refusal: isInternal ? 'Not possible here: this is an internal topic.' : null,
