@@ -265,6 +265,22 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 3m }
       - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="MillraceCompactionFails", instance="n1"}', value: 1 }] }
+  - name: scheduled records are overdue; a scheduler that is a few seconds behind does not count
+    interval: 1m
+    input_series:
+      - { series: 'millrace_scheduler_overdue_seconds{instance="n1", topic="a"}', values: 0+60x10 }
+      - { series: 'millrace_scheduler_overdue_seconds{instance="n2", topic="b"}', values: 5x10 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 3m }
+      - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="MillraceScheduledRecordsOverdue", instance="n1"}', value: 1 }] }
+  - name: a schedule stays unloaded; one that is loaded after five minutes does not count
+    interval: 1m
+    input_series:
+      - { series: 'millrace_scheduler_loaded{instance="n1", topic="a"}', values: 0x15 }
+      - { series: 'millrace_scheduler_loaded{instance="n2", topic="b"}', values: 0x4 1x10 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m }
+      - { expr: *firing, eval_time: 11m, exp_samples: [{ labels: '{alertname="MillraceScheduleNotLoaded", instance="n1"}', value: 1 }] }
   - name: a segment waits for its upload; uploads that keep up do not count
     interval: 1m
     input_series:

@@ -226,6 +226,22 @@ groups:
         annotations:
           summary: "Compaction in {{ $labels.directory }} on {{ $labels.instance }} is failing"
           description: "{{ printf \"%.0f\" $value }} failures in the last hour. The node's log has the details."
+  - name: millrace-scheduler
+    rules:
+      - alert: MillraceScheduledRecordsOverdue
+        expr: millrace_scheduler_overdue_seconds > 60
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "Scheduled records of topic {{ $labels.topic }} are overdue"
+          description: "The first has been due for {{ $value | humanizeDuration }}. /readyz of {{ $labels.instance }} has the last error. If it has none, check scheduler.enable of the topic."
+      - alert: MillraceScheduleNotLoaded
+        expr: millrace_scheduler_loaded == 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The schedule of topic {{ $labels.topic }} is not loaded"
+          description: "{{ $labels.instance }} delivers none of its records until it has read the schedule topic. Check the node's /readyz and log."
   - name: millrace-tiered-storage
     rules:
       - alert: MillraceUploadsBehind

@@ -33,7 +33,13 @@ function partsOf(expr: string, ...kinds: readonly string[]): string[] {
   return found
 }
 
-const LATE_METRICS = ['kafka_consumergroup_group_max_lag_seconds', 'millrace_tiered_snapshot_age_seconds']
+const LATE_METRICS = [
+  'kafka_consumergroup_group_max_lag_seconds',
+  'millrace_tiered_snapshot_age_seconds',
+  'millrace_scheduler_overdue_seconds',
+  // It is missing while the coordinator loads, which the scheduler causes.
+  'millrace_broker_open_transactions',
+]
 
 /** Collects all metrics of a cluster in which one group has rebalanced and another has lag. */
 async function scraped(): Promise<Sample[]> {
@@ -46,6 +52,7 @@ async function scraped(): Promise<Sample[]> {
   await admin.createTopic({ name: 't', partitions: 1, configs: { 'remote.storage.enable': 'true' } })
   const producer = cluster.client.producer()
   for (let at = 0; at < 3; at++) await producer.send({ topic: 't', partition: 0, value: 'v' })
+  await producer.send({ topic: 't', value: 'later', deliverAfter: '1h' })
 
   const consumer = retryingKafka(cluster).consumer({ groupId: 'g', ...LONG_SESSION })
   await consumer.connect()
