@@ -21,12 +21,7 @@ async function filesOf(page: string): Promise<readonly { readonly name: string; 
   }))
 }
 
-it.each([
-  ['../README.md', ['billing.test.ts', 'billing.ts']],
-  ['../../../../docs/develop/testing.md', ['orders.test.mts']],
-])('the examples in %s run as they are', async (page, names) => {
-  const files = await filesOf(page)
-  expect(files.map(({ name }) => name)).toEqual(names)
+async function runTests(files: Awaited<ReturnType<typeof filesOf>>): ReturnType<typeof runProgram> {
   await mkdir(CACHE, { recursive: true })
   const directory = await mkdtemp(join(CACHE, 'snippets-'))
   try {
@@ -37,10 +32,25 @@ it.each([
         source.replace('createTestCluster({', 'createTestCluster({ timeoutMs: 60_000,'),
       )
     await writeFile(join(directory, 'vitest.config.mjs'), CONFIG)
-    const { code, output } = await runProgram(directory, [programOf('vitest', 'vitest.mjs'), 'run'])
-    expect(output).toMatch(/Tests\s+1 passed/)
-    expect(code).toBe(0)
+    return await runProgram(directory, [programOf('vitest', 'vitest.mjs'), 'run'])
   } finally {
     await rm(directory, { recursive: true })
   }
+}
+
+const PASSED = { code: 0, output: expect.stringMatching(/Tests\s+1 passed/) }
+
+it.each([
+  ['../README.md', ['billing.test.ts', 'billing.ts']],
+  ['../../../../docs/develop/testing.md', ['orders.test.mts']],
+])('the examples in %s run as they are', async (page, names) => {
+  const files = await filesOf(page)
+  expect(files.map(({ name }) => name)).toEqual(names)
+  expect(await runTests(files)).toEqual(PASSED)
+})
+
+it('the test in docs/develop/delayed-delivery.md runs as it is', async () => {
+  const text = await readFile(new URL('../../../../docs/develop/delayed-delivery.md', import.meta.url), 'utf8')
+  const [, source = ''] = /^## Test a delay$.*?^```ts\n(.*?)^```$/ms.exec(text) ?? []
+  expect(await runTests([{ name: 'reminder.test.mts', source }])).toEqual(PASSED)
 })
