@@ -1326,9 +1326,6 @@ importers:
       '@millrace/records':
         specifier: workspace:*
         version: link:../../core/records
-      '@millrace/security':
-        specifier: workspace:*
-        version: link:../../core/security
     devDependencies:
       '@millrace/runtime':
         specifier: workspace:*

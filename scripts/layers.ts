@@ -71,7 +71,7 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
   operations: ['client', 'registry', 'registry-server', 'settings', 'base'],
   diagnostics: ['client', 'operations', 'base'],
   migration: ['client', 'records', 'settings', 'base'],
-  scheduler: ['client', 'records', 'security', 'base'],
+  scheduler: ['client', 'records', 'base'],
   console: [
     'client',
     'scheduler',

@@ -21,23 +21,29 @@ export function undeliverableTopic(target: string): string {
   return UNDELIVERABLE_PREFIX + target
 }
 
+/** The topic whose ACLs apply: the target for one that has its records, and otherwise the topic itself. The progress of `send-back` has no records of it. */
+export function authorizingTopic(topic: string): string {
+  const hasDeadLetters = topic.startsWith(UNDELIVERABLE_PREFIX) && !topic.endsWith('.sent-back')
+  return hasDeadLetters ? topic.slice(UNDELIVERABLE_PREFIX.length) : (scheduleTarget(topic) ?? topic)
+}
+
 export function isRetryTopic(topic: string): boolean {
   return topic.startsWith(RETRY_PREFIX)
 }
 
-/** Whether the records of a topic are meant only for the scheduler, or for one group. No subscription pattern matches it. */
+/** Whether it is one of these topics. No subscription pattern matches them, because their records were never delivered, or belong to one group. */
 export function isDeliveryTopic(topic: string): boolean {
-  return topic.startsWith(SCHEDULE_PREFIX) || isRetryTopic(topic)
+  return topic.startsWith(SCHEDULE_PREFIX) || topic.startsWith(UNDELIVERABLE_PREFIX) || isRetryTopic(topic)
 }
 
-/** Whether the metadata for clients marks a topic as internal. */
+/** Whether the metadata for clients marks a topic as internal. Dead letters are not, so that tools show them. */
 export function isListedAsInternal(topic: string): boolean {
-  return isInternalTopic(topic) || isDeliveryTopic(topic)
+  return isInternalTopic(topic) || topic.startsWith(SCHEDULE_PREFIX) || isRetryTopic(topic)
 }
 
 /** Why records cannot be scheduled for a topic; null if they can. */
 export function scheduleTargetProblem(target: string): string | null {
-  if (isInternalTopic(target) || scheduleTarget(target) !== null) return 'it is an internal topic'
+  if (isInternalTopic(target) || authorizingTopic(target) !== target) return 'it is an internal topic'
   if (topicNameProblem(target) !== null) return topicNameProblem(target)
   return topicNameProblem(undeliverableTopic(target)) === null ? null : 'its name has more than 233 characters'
 }

@@ -1,4 +1,4 @@
-import { BUDGETS, sameAddress, scheduleTarget } from '@millrace/base'
+import { authorizingTopic, BUDGETS, sameAddress } from '@millrace/base'
 import { AUTHORIZER_CLASSES, type Properties } from '@millrace/settings'
 import type { Acls } from './acl-table.ts'
 import { type Acl, WILDCARD_PRINCIPAL, Operation, ResourceType, WILDCARD } from './acls.ts'
@@ -179,8 +179,8 @@ export class StandardAuthorizer implements Authorizer {
   }
 
   private decide(caller: Caller, type: ResourceType, name: string): number {
-    // The scheduler writes with the privileges of a node, so a schedule topic must have the ACLs of its target, and no others.
-    const acls = this.acls.matching(type, type === ResourceType.TOPIC ? (scheduleTarget(name) ?? name) : name)
+    // The scheduler writes with the privileges of a node, so its topics must have the ACLs of their target, and no others.
+    const acls = this.acls.matching(type, type === ResourceType.TOPIC ? authorizingTopic(name) : name)
     if (acls.length === 0) return this.withoutAcls
     let allowed = 0
     let denied = 0

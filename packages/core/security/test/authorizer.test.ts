@@ -210,3 +210,12 @@ describe('the memory for decisions has a limit', () => {
     expect(authorizer.keptBytes).toBeGreaterThan(before)
   })
 })
+
+test.each(['__scheduled.payroll', '__undeliverable.payroll'])(
+  '%s has the ACLs of its target, and no others',
+  (name) => {
+    expect(may(['allow User:ann READ topic payroll'], READ, name)).toBe(true)
+    expect(may([`allow User:ann READ topic ${name}`, 'allow User:ann READ topic __*'], READ, name)).toBe(false)
+    expect(may(['allow User:ann READ topic *', 'deny User:ann READ topic payroll'], READ, name)).toBe(false)
+  },
+)

@@ -7,14 +7,17 @@ export class ConflictError extends Error {
   override readonly name = 'ConflictError'
 }
 
-/** How long a claim waits for its reader to catch up. */
-export const CATCH_UP_MS = 5_000
+/**
+ * How long a claim waits for its reader to catch up: longer than the default timeout of a transaction that blocks the reader. A claim that gave up sooner
+ * would start again behind the next transaction, and overlapping ones would block it forever.
+ */
+export const CATCH_UP_MS = 75_000
 
 /** The options of a producer for claims. The records of a claim must form one batch. */
 export const CLAIM_PRODUCER = {
   lingerMs: 0,
   batchBytes: 512 << 10,
-  transactionTimeoutMs: 15_000,
+  transactionTimeoutMs: CATCH_UP_MS + 15_000,
   deliveryTimeoutMs: 10_000,
   injectTraceContext: false,
 } as const

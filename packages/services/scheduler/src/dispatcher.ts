@@ -46,6 +46,7 @@ export class Dispatcher {
   private target: { readonly found: Target | null; readonly atMs: number } | null = null
   /** Halved after a conflict or a rejection, until the record that causes it is alone. */
   private limit = MAX_TRANSACTION_RECORDS
+  private turns = 0
   /** The record that the target has rejected when it was alone. */
   private rejected: { readonly offset: number; readonly message: string } | null = null
 
@@ -89,7 +90,12 @@ export class Dispatcher {
   private async prepare(nowMs: number): Promise<readonly Outgoing[]> {
     const { log, rejected } = this
     const target = await this.currentTarget()
-    const context = { target: log.target, limits: target?.limits ?? null, nowMs }
+    const context = {
+      target: log.target,
+      limits: target?.limits ?? null,
+      nowMs,
+      anyPartition: this.anyPartition(target),
+    }
     const records = await this.payloads.read(log.index.due(nowMs, this.limit))
     const routed = records.map((waiting) => {
       return { waiting, ...route(waiting, context, waiting.offset === rejected?.offset ? rejected.message : null) }
@@ -102,6 +108,12 @@ export class Dispatcher {
     )
       await ensureTopic(client, deadLetterTopic(log.target, log.metadata))
     return outgoing
+  }
+
+  /** Records without a key go to the writable partitions in turn, one for each transaction. */
+  private anyPartition(target: Target | null): number {
+    const writable = target?.metadata.partitions.filter(({ partition }) => !target.unwritable.has(partition)) ?? []
+    return writable[this.turns++ % writable.length]?.partition ?? 0
   }
 
   private async currentTarget(): Promise<Target | null> {
@@ -128,15 +140,15 @@ export class Dispatcher {
   }
 }
 
-/** The records before the first one whose partition has no leader. A transaction that waited for it would block the consumers of the other partitions. */
+/** The records before the first one that cannot be written now. A transaction with it would block the consumers of the other partitions, and then abort. */
 function beforeOutage(outgoing: readonly Outgoing[], target: Target | null): readonly Outgoing[] {
   const at = outgoing.findIndex(
-    ({ isDeadLetter, record: { partition = -1 } }) =>
-      !isDeadLetter && target?.metadata.partitions[partition]?.leader === -1,
+    ({ isDeadLetter, record }) => !isDeadLetter && target?.unwritable.has(record.partition ?? -1),
   )
   if (at !== 0) return at < 0 ? outgoing : outgoing.slice(0, at)
   const { topic, partition } = (outgoing[0] as Outgoing).record
-  throw new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, `topic ${topic} partition ${partition}`)
+  const problem = 'it has no leader, or fewer in-sync replicas than min.insync.replicas'
+  throw new KafkaError(ErrorCode.NOT_ENOUGH_REPLICAS, `topic ${topic} partition ${partition}`, problem)
 }
 
 /** The time of the delivery is rejected only by a broker with a wrong clock, which is not the fault of the record. */

@@ -19,6 +19,8 @@ export interface RoutingContext {
   /** Null if the target does not exist. */
   readonly limits: TargetLimits | null
   readonly nowMs: number
+  /** For records without a key or a partition. */
+  readonly anyPartition: number
 }
 
 export interface Routed {
@@ -50,7 +52,8 @@ export function route(waiting: BatchRecord, context: RoutingContext, rejection: 
   const problem = rejection ?? expectedRejection(scheduled, limits, nowMs)
   if (problem !== null) return deadLetter(scheduled, waiting, context, problem)
   const { key, value, headers, timestamp, partitioner } = scheduled
-  const partition = scheduled.partition ?? (key === null ? null : partitionOfKey(key, limits.partitions, partitioner))
+  const partition =
+    scheduled.partition ?? (key === null ? context.anyPartition : partitionOfKey(key, limits.partitions, partitioner))
   return {
     record: {
       topic: target,
@@ -58,7 +61,7 @@ export function route(waiting: BatchRecord, context: RoutingContext, rejection: 
       value,
       headers,
       timestamp: timestamp ?? nowMs,
-      ...(partition !== null && { partition }),
+      partition,
     },
     isDeadLetter: false,
     isLarge: isLarge(scheduled, limits),

@@ -221,7 +221,11 @@ async function createScheduleTopic(client: Client, target: string): Promise<Topi
   const name = scheduleTopic(target)
   // A partition has additional replicas while it is reassigned.
   const replicationFactor = Math.min(...new Set(found.metadata.partitions.map(({ replicas }) => replicas.length)))
-  const configs = scheduleTopicConfigs(found.limits.maxMessageBytes)
+  // A broker of Apache Kafka that was down for longer than this can serve records whose tombstones it has missed.
+  const configs = {
+    ...scheduleTopicConfigs(found.limits.maxMessageBytes),
+    'delete.retention.ms': String(7 * 86_400_000),
+  }
   await ensureTopic(client, { name, partitions: 1, replicationFactor, configs })
   const created = await client.metadata(name, { refresh: true })
   refuseIfHosted(created)

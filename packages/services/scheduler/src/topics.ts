@@ -9,6 +9,8 @@ const DEAD_LETTER_BYTES = 100 << 20
 export interface Target {
   readonly metadata: TopicMetadata
   readonly limits: TargetLimits
+  /** The partitions without a leader, or with too few in-sync replicas. */
+  readonly unwritable: ReadonlySet<number>
 }
 
 /** Null if the topic does not exist. */
@@ -26,7 +28,11 @@ export async function describeTarget(client: Client, topic: string): Promise<Tar
     timestampBeforeMaxMs: checksTimestamps ? limit('message.timestamp.before.max.ms') : Infinity,
     timestampAfterMaxMs: checksTimestamps ? limit('message.timestamp.after.max.ms') : Infinity,
   }
-  return { metadata, limits }
+  const minInSync = Number(configs.get('min.insync.replicas') ?? 1)
+  const unwritable = metadata.partitions
+    .filter(({ leader, isr, replicas }) => leader < 0 || isr.length < Math.min(minInSync, replicas.length))
+    .map(({ partition }) => partition)
+  return { metadata, limits, unwritable: new Set(unwritable) }
 }
 
 /** Creates a topic unless it exists. Only a missing topic needs the permission to create it. */

@@ -124,9 +124,10 @@ test('a record that its target rejects becomes a dead letter that can be sent ba
 })
 
 test('a rejection that the settings do not predict also ends as a dead letter', async () => {
-  const topic = await newTopic(1, { 'max.message.bytes': '2000', 'compression.type': 'uncompressed' })
+  const topic = await newTopic(1, { 'compression.type': 'uncompressed' })
   const sent = ['before', 'x'.repeat(5_000), 'after']
   await cluster.client.producer().sendAll(sent.map((value) => ({ topic, value, deliverAfter: '1m' })))
+  await cluster.client.admin.configs.alter([{ type: 'topic', name: topic, changes: { 'max.message.bytes': '2000' } }])
   await cluster.advance('1m')
   expect(await values(topic, 2)).toEqual(['before', 'after'])
   expect(await values(`__undeliverable.${topic}`, 1)).toEqual([sent[1]])
@@ -192,4 +193,48 @@ test('the scheduled records of a deleted topic do not reach a new one with its n
   await producer.send({ topic, value: 'new', deliverAfter: '1m' })
   await cluster.advance('1m')
   expect(await values(topic, 1)).toEqual(['new'])
+})
+
+test('a record that is too large for its target is refused at the send', async () => {
+  const topic = await newTopic(1, { 'max.message.bytes': '2000' })
+  const sent = [1_000, 3_000, 1_000].map((bytes) =>
+    cluster.client
+      .producer()
+      .send({ topic, value: 'x'.repeat(bytes), deliverAfter: '1h' })
+      .then(() => 'sent', String),
+  )
+  expect(await Promise.all(sent)).toEqual([
+    'sent',
+    expect.stringContaining(`max.message.bytes of topic ${topic}`),
+    'sent',
+  ])
+})
+
+test('a delivery waits for the transactions that were open before it, and not for later ones', async () => {
+  const topic = await newTopic()
+  const schedule = `__scheduled.${topic}`
+  const open = async (transactionalId: string) => {
+    const [isSent, mayCommit] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    const committed = cluster.client
+      .producer({ transactionalId, transactionTimeoutMs: 900_000 })
+      .transaction(async (tx) => {
+        await tx.send({ topic, value: 'other', deliverAfter: '1d' })
+        isSent.resolve()
+        await mayCommit.promise
+      })
+    await isSent.promise
+    return () => (mayCommit.resolve(), committed)
+  }
+  await cluster.client.producer().send({ topic, value: 'due', deliverAfter: '10m' })
+  const commitFirst = await open(`${topic}-1`)
+  // `advance` would wait for the delivery.
+  void cluster.advance('10m')
+  const end = async () =>
+    (await cluster.client.admin.partitionOffsets([{ topic: schedule, partition: 0 }], 'latest'))[0]
+  await expect.poll(end, { timeout: 30_000, interval: 5 }).toBe(3)
+  const commitSecond = await open(`${topic}-2`)
+  void cluster.advance('20s')
+  await commitFirst()
+  expect(await values(topic, 1)).toEqual(['due'])
+  await commitSecond()
 })

@@ -32,7 +32,12 @@ describe.each(['consumer', 'queue'] as const)('retry.delays of a %s', (kind) => 
     await cluster.client
       .producer()
       .sendAll(
-        ['"failing"', '"final"', '"healthy"'].map((value) => ({ topic, key: 'k', value, headers: { own: '1' } })),
+        ['"failing"', '"final"', '"healthy"'].map((value) => ({
+          topic,
+          key: 'k',
+          value,
+          headers: { 'millrace-deliver-at': '1' },
+        })),
       )
     const calls: string[] = []
     const handler = (record: ConsumedRecord<Uint8Array, string>, { attempt }: HandlerContext) => {
@@ -50,7 +55,8 @@ describe.each(['consumer', 'queue'] as const)('retry.delays of a %s', (kind) => 
       await isDone()
       await Promise.all([worker.close(), running])
     }
-    const call = (value: string, offset: number, attempt: number) => `${value} ${topic}@${offset} own ${attempt}`
+    const call = (value: string, offset: number, attempt: number) =>
+      `${value} ${topic}@${offset} millrace-deliver-at ${attempt}`
 
     await workUntil(() => expect.poll(() => calls, WAIT).toHaveLength(3))
     expect(calls).toEqual([call('failing', 0, 1), call('final', 1, 1), call('healthy', 2, 1)])
@@ -85,8 +91,28 @@ describe.each(['consumer', 'queue'] as const)('retry.delays of a %s', (kind) => 
   })
 })
 
+test('a retry of a topic that the group no longer reads becomes a dead letter', async () => {
+  await cluster.client.admin.createTopics(['mails', 'refunds', 'shop-dead'].map((name) => ({ name })))
+  await cluster.send('mails', [{ value: 'mail' }])
+  const options = { retry, deadLetter: 'shop-dead' }
+  const seen: string[] = []
+  const first = cluster.client.consumer({ group: 'shop', topics: ['mails'] })
+  const running = first.run(options, ({ topic }) => Promise.reject(new Error(`call ${seen.push(topic)}`)))
+  await expect.poll(() => seen, WAIT).toHaveLength(1)
+  await Promise.all([first.close(), running])
+  await cluster.advance('10m')
+  await using second = cluster.client.consumer({ group: 'shop', topics: [/ref.*/] })
+  void second.run(options, ({ topic }) => void seen.push(topic))
+  expect(await cluster.records('shop-dead', { count: 1 })).toMatchObject([{ value: 'mail' }])
+  expect(seen).toEqual(['mails'])
+})
+
 test('no pattern of another group matches retries or scheduled records', async () => {
-  await cluster.client.admin.createTopics([{ name: 'watched' }, { name: retryTopic('watched') }])
+  await cluster.client.admin.createTopics([
+    { name: 'watched' },
+    { name: retryTopic('watched') },
+    { name: '__undeliverable.watched' },
+  ])
   await cluster.client.producer().send({ topic: 'watched', value: 'later', deliverAfter: '1h' })
   await using consumer = cluster.client.consumer({ group: 'all', topics: [/.*watched/] })
   void consumer.run(() => undefined)

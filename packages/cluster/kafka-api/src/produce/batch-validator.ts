@@ -148,7 +148,11 @@ export class BatchValidator {
   private checkSchedule({ partition, batch }: ProducedBatch, records: Uint8Array): boolean {
     const target = scheduleTarget(partition.topic)
     if (target === null) return true
-    const result = checkScheduledRecords(this.deps, { target, partition }, new RecordReader(batch, 0, records))
+    const result = checkScheduledRecords(
+      this.deps,
+      { target, partition, bytes: batch.length },
+      new RecordReader(batch, 0, records),
+    )
     if ('message' in result) partition.fail(result.error, result.message, result.recordErrors ?? null)
     return result.error === ErrorCode.NONE
   }

@@ -6,10 +6,16 @@ import type { ProducePartition } from './produce-partition.ts'
 
 const MAX_RECORD_ERRORS = 100
 
+interface ScheduledBatch {
+  readonly target: string
+  readonly partition: ProducePartition
+  readonly bytes: number
+}
+
 /** Checks the records of a valid batch for the schedule topic of `target`. Tombstones are always accepted, so that records can be delivered and cancelled. */
 export function checkScheduledRecords(
-  { broker, isScheduleFull }: HandlerDeps,
-  { target, partition }: { readonly target: string; readonly partition: ProducePartition },
+  { broker, settings, isScheduleFull }: HandlerDeps,
+  { target, partition, bytes }: ScheduledBatch,
   records: RecordReader,
 ): BatchVerdict {
   const { image, world } = broker
@@ -18,10 +24,16 @@ export function checkScheduledRecords(
     scheduleTargetProblem(target) ??
     (limits.partitions === 0 ? 'it does not exist' : null) ??
     layoutProblem(partition, image.configs({ kind: 'topic', name: partition.topic }).get('cleanup.policy'))
+  const { maxMessageBytes } = settings.topic(target).limits
   const isFull = isScheduleFull(target)
   const recordErrors: RecordError[] = []
   for (let index = 0; recordErrors.length < MAX_RECORD_ERRORS && records.next(); index++) {
     if (records.value === null && partition.index === 0) continue
+    // Producers split such a batch, until a record that is too large is alone.
+    if (bytes > maxMessageBytes) {
+      const message = `the batch has ${bytes} bytes, more than max.message.bytes of topic ${target} (${maxMessageBytes})`
+      return { error: ErrorCode.MESSAGE_TOO_LARGE, message }
+    }
     const problem = ofTopic ?? (isFull ? FULL : scheduleProblem(records, limits))
     if (problem !== null) recordErrors.push({ index, message: `cannot schedule for topic ${target}: ${problem}` })
   }

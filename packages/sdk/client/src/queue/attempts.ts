@@ -70,6 +70,7 @@ export class Attempts<K, V> {
     const retried = this.retried(job)
     for (let denials = 0; ; denials++)
       try {
+        this.retries?.checkOrigin(retried)
         await this.handler(retried.record, {
           attempt: retried.failures + 1,
           get signal() {

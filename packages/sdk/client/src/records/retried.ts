@@ -1,9 +1,12 @@
 // The format of a record in the retry topic of a group: the failed record, with headers for its origin and its failures.
+import { DELIVERY_HEADER_PREFIX } from '@millrace/records'
 import { hash } from 'node:crypto'
 import { isRetryTopic, RETRY_PREFIX } from '@millrace/base'
 import type { ConsumedRecord, RecordHeader } from './record.ts'
 
 const PREFIX = 'millrace-retry-'
+/** Precedes the name of an original header that would otherwise be taken for one of this format, or of the scheduler. */
+const ESCAPE = `${PREFIX}header-`
 const MAX_GROUP_CHARACTERS = 200
 
 /** A record as it was first consumed, and how many attempts at it have failed. */
@@ -22,7 +25,9 @@ export function retryTopic(group: string): string {
 export function retryHeaders({ record, failures }: Retried): readonly RecordHeader[] {
   const { topic, partition, offset, timestamp, headers } = record
   const added = Object.entries({ topic, partition, offset, timestamp, failures })
-  return [...headers, ...added.map(([name, value]) => ({ key: PREFIX + name, value: Buffer.from(String(value)) }))]
+  const isReserved = (key: string): boolean => key.startsWith(PREFIX) || key.startsWith(DELIVERY_HEADER_PREFIX)
+  const own = headers.map(({ key, value }) => ({ key: isReserved(key) ? ESCAPE + key : key, value }))
+  return [...own, ...added.map(([name, value]) => ({ key: PREFIX + name, value: Buffer.from(String(value)) }))]
 }
 
 /** The original of a record from a retry topic. Any other record is its own original. */
@@ -35,6 +40,9 @@ export function readRetried(raw: ConsumedRecord): Retried {
   const position = { partition: integer('partition'), offset: integer('offset'), timestamp: integer('timestamp') }
   const [topic, failures] = [text('topic'), integer('failures')]
   if (topic === '' || [failures, ...Object.values(position)].some(Number.isNaN)) return unchanged
-  const headers = raw.headers.filter(({ key }) => !key.startsWith(PREFIX))
+  const headers = raw.headers.flatMap(({ key, value }) => {
+    if (key.startsWith(ESCAPE)) return { key: key.slice(ESCAPE.length), value }
+    return key.startsWith(PREFIX) ? [] : { key, value }
+  })
   return { record: { ...raw, topic, ...position, headers }, failures }
 }

@@ -1,4 +1,4 @@
-import { commandText, ErrorCode, scheduleTarget } from '@millrace/base'
+import { authorizingTopic, commandText, ErrorCode } from '@millrace/base'
 import { BatchError, KafkaError } from '../errors.ts'
 import { CertificateError } from './certificate-error.ts'
 
@@ -75,10 +75,10 @@ export class AuthorizationError extends KafkaError {
   }
 }
 
-/** Millrace applies the ACLs of its target to a schedule topic. On Apache Kafka, both need them. */
+/** Millrace applies the ACLs of its target to a topic of the scheduler. On Apache Kafka, both need them. */
 function withTargets(denial: Denial): Denial {
   if (denial.resourceType !== 'topic') return denial
-  const names = denial.resourceNames.flatMap((name) => [scheduleTarget(name) ?? name, name])
+  const names = denial.resourceNames.flatMap((name) => [authorizingTopic(name), name])
   return { ...denial, resourceNames: [...new Set(names)] }
 }
 

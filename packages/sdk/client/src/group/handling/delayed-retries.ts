@@ -10,7 +10,8 @@ import type { Duration } from '../../records/record.ts'
 import { type Retried, retryHeaders, retryTopic } from '../../records/retried.ts'
 import { withRetries } from '../../retry.ts'
 import { rethrowNeeding } from '../../security/authorization-error.ts'
-import type { RetryOptions } from './options.ts'
+import { isSubscribed } from '../membership/subscribed-topics.ts'
+import { NonRetriableError, type RetryOptions } from './options.ts'
 
 export interface RetryDeps {
   readonly cluster: Cluster
@@ -30,6 +31,7 @@ export class DelayedRetries {
   private readonly deps: RetryDeps
   private readonly delays: readonly Duration[]
   private readonly producer: Producer
+  private subscription: readonly (string | RegExp)[] = []
 
   private constructor(deps: RetryDeps, delays: readonly Duration[]) {
     this.topic = retryTopic(deps.group)
@@ -63,7 +65,15 @@ export class DelayedRetries {
     )
     if (cluster.cachedTopic(topic) === null) await this.createTopic()
     await cluster.topic(scheduleTopic(topic), signal).catch(rethrowNeeding('write'))
-    return [...topics, topic]
+    return (this.subscription = [...topics, topic])
+  }
+
+  /** Throws for a retry that another subscription of the group has scheduled, because this handler does not expect records of that topic. */
+  checkOrigin({ record: { topic }, failures }: Retried): void {
+    if (failures === 0 || isSubscribed(topic, this.subscription)) return
+    throw new NonRetriableError(
+      `group ${this.deps.group} has a retry of topic ${topic}, which this member does not read; with retry.delays, all members need the same topics`,
+    )
   }
 
   /** Resolves with true when the next attempt is scheduled, and with false if the record gets none. */

@@ -70,6 +70,7 @@ export async function runHandler<K, V>(
     let dueMs: number | null = null
     try {
       try {
+        retries?.checkOrigin(retried)
         await observed(retried.record, { attempt: retried.failures + 1, signal: cursor.owner.signal })
         counts.recordsHandled++
       } catch (error) {

@@ -119,6 +119,11 @@ async function deniedTopics(cluster: Cluster, names: readonly string[]): Promise
   return first?.with({ what: 'subscription', resourceNames: [...denials.keys()], operation: 'read' }) ?? null
 }
 
+/** Whether a name is one of these topics, or matches one of these patterns. */
+export function isSubscribed(name: string, topics: readonly (string | RegExp)[]): boolean {
+  return topics.some((topic) => (typeof topic === 'string' ? topic === name : anchorPattern(topic).test(name)))
+}
+
 function anchorPattern(pattern: RegExp): RegExp {
   return new RegExp(`^(?:${pattern.source})$`, pattern.flags.replace(/[gy]/g, ''))
 }
