@@ -21,9 +21,16 @@ export function avro(name: string, ...fields: readonly object[]): string {
   return JSON.stringify({ type: 'record', name, fields })
 }
 
-/** The connectors of a worker that, like Kafka Connect, returns passwords and quotes them in errors. */
+type Config = Readonly<Record<string, string>>
+
+/** The connectors of a worker that, like Kafka Connect, quotes passwords in errors, and returns them unless it has `redact`. */
 export class MemoryWorker {
   readonly configs = new Map<string, Record<string, string>>()
+  readonly #redact: (config: Config) => Config
+
+  constructor(redact = (config: Config): Config => config) {
+    this.#redact = redact
+  }
 
   async request({
     method,
@@ -47,6 +54,8 @@ export class MemoryWorker {
     if (collection === 'connector-plugins') return [{ name: 'pin', type: 'PASSWORD' }]
     if (method === 'PUT') return this.configs.set(name, config)
     if (method === 'DELETE') return this.configs.delete(name)
-    return Object.fromEntries(Array.from(this.configs, ([key, stored]) => [key, { info: { config: stored } }]))
+    return Object.fromEntries(
+      Array.from(this.configs, ([key, stored]) => [key, { info: { config: this.#redact(stored) } }]),
+    )
   }
 }

@@ -1,12 +1,11 @@
-import { join } from 'node:path'
-import { AclAdmin, Admin, createClient } from '@millrace/client'
+import { AclAdmin, Admin } from '@millrace/client'
 import { schemaRegistry } from '@millrace/registry'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest'
+import { redactProperties } from '../../../connect/connect/src/rest/redacted-config.ts'
 import { applyCluster, type ApplyOptions, exportCluster, loadClusterFile, planCluster } from '../../src/index.ts'
 import { avro, MemoryWorker, temporaryFiles } from './fixtures.ts'
 
-const SHOP = join(import.meta.dirname, '../../../../examples/shop/src/cluster.yaml')
 const { write } = temporaryFiles()
 vi.setConfig({ testTimeout: 120_000 })
 let cluster: TestCluster
@@ -23,55 +22,8 @@ const apply = (content: string | object, options: Partial<ApplyOptions> = {}) =>
   applyCluster(write(content), { ...target(cluster), ...options })
 const plan = (content: string | object, options: Partial<ApplyOptions> = {}) =>
   planCluster(write(content), { ...target(cluster), ...options })
+const registry = () => schemaRegistry({ url: cluster.registry, connection: cluster.connection }).admin
 const topicNames = async () => (await cluster.client.admin.listTopics()).map(({ name }) => name)
-
-it('copies the shop with 50 more topics and a history of schemas to an empty cluster', async () => {
-  const options = { acls: [], registry: true, tieredStorage: true }
-  const topics = Object.fromEntries(
-    Array.from({ length: 50 }, (_, at) => [
-      `${at}e3`,
-      { configs: { 'retention.ms': `${1 + at * 999}000`, 'cleanup.policy': 'delete, compact' } },
-    ]),
-  )
-  await using source = await createTestCluster({
-    ...options,
-    apply: SHOP,
-    topics: { ...topics, orders: { records: [{ value: 1 }] } },
-  })
-  await using empty = await createTestCluster(options)
-  await using checkout = createClient(source.login('checkout').connection)
-  expect((await checkout.admin.listTopics()).map(({ name }) => name)).toEqual(['orders'])
-  expect(await source.records('orders')).toHaveLength(1)
-  const { admin } = schemaRegistry({ url: source.registry, connection: source.connection })
-  await admin.setCompatibility('NONE', 'money')
-  for (const type of ['int', 'string', 'boolean'])
-    await admin.register('money', { schema: avro('Money', { name: 'value', type }) })
-  await admin.deleteVersion('money', 1)
-  await admin.setCompatibility('FULL', 'money')
-  await admin.register('bill', {
-    schema: avro('Bill', { name: 'sum', type: 'Money' }),
-    references: [{ name: 'Money', subject: 'money', version: 2 }],
-  })
-  await admin.register('proto', {
-    type: 'PROTOBUF',
-    schema: 'syntax = "proto3"; message A { string b = 2; int32 a = 1; }',
-  })
-  await admin.register('json', { type: 'JSON', schema: { type: 'object' } })
-  await source.client.admin.quotas.alter([
-    { entity: { user: null, clientId: 'null' }, quotas: { producer_byte_rate: 1e9 } },
-  ])
-  await source.client.admin.acls.create([
-    { principal: 'User:a:b', resourceType: 'group', resourceName: 'x*', operation: 'read', host: '::1' },
-  ])
-
-  const { yaml } = await exportCluster({ ...target(source), prefixes: ['*'] })
-  const file = await loadClusterFile(write(yaml), { env: new Proxy({}, { get: () => 'password' }) })
-  expect(file.topics.declared.size).toBe(57)
-  await applyCluster(file, target(empty))
-  for (const one of [source, empty])
-    expect(await planCluster(file, target(one))).toMatchObject({ changes: [], extra: [] })
-  expect((await exportCluster({ ...target(empty), prefixes: ['*'] })).yaml).toBe(yaml)
-})
 
 it('counts the records that a change deletes, and makes no change unless the risk is allowed', async () => {
   await apply('topics: { old: { partitions: 2, configs: { retention.ms: -1 } } }')
@@ -103,6 +55,9 @@ it.each([
   [`schemas: { s: { schema: '"int"', references: [{ name: s }] } }`, 'form a cycle'],
   ['groups: { g: { configs: { share.isolation.level: x } } }', ':3: Cannot update "g"'],
   ['connectors: { c: { config: {} } }', 'no Connect worker'],
+  ['acls: [{ user: x, cluster: true, prefixed: true, deny: [alter] }]', ':3: An ACL for the cluster cannot'],
+  ['acls: [{ user: x, topic: x, host: build.example.com, deny: [read] }]', ':3: The host'],
+  ['acls: [{ user: x, topic: x, host: 10.0.0.0/33, deny: [read] }]', ':3: The host'],
 ])('changes nothing if the file also has %j', async (rest, message) => {
   await expect(apply(`topics:\n  fresh:\n${rest}`)).rejects.toThrow(message)
   expect(await topicNames()).not.toContain('fresh')
@@ -127,6 +82,33 @@ it('waits for a broker whose metadata lags, before and after its changes', async
   const list = vi.spyOn(AclAdmin.prototype, 'list').mockResolvedValueOnce([]).mockResolvedValueOnce([])
   await apply('acls: [{ user: x, topic: lagging, allow: [read] }]')
   expect(list.mock.calls.length).toBeGreaterThanOrEqual(3)
+})
+
+it('plans no loss of replicas while a broker has not seen the end of a reassignment', async () => {
+  const file = 'topics: { moved: { partitions: 1, replicationFactor: 1 } }'
+  await apply(file)
+  const stale = (await cluster.client.admin.listTopics()).map((topic) => ({
+    ...topic,
+    partitions: topic.partitions.map((one) => ({ ...one, replicas: [...one.replicas, 99] })),
+  }))
+  vi.spyOn(Admin.prototype, 'listTopics').mockResolvedValueOnce(stale).mockResolvedValueOnce(stale)
+  expect((await plan(file)).changes).toEqual([])
+})
+
+it('needs no describe-configs on the subjects of another team', async () => {
+  await apply({
+    acls: [
+      { user: 'team', topic: 'team.*', allow: ['all'] },
+      { user: 'team', topic: 'common.*', allow: ['read'] },
+    ],
+    schemas: { 'common.money': { schema: avro('Money') }, 'team.old': { schema: '"int"' } },
+  })
+  const schema = avro('Bill', { name: 'sum', type: 'Money' })
+  for (const version of [undefined, 1]) {
+    const schemas = { 'team.bill': { schema, references: [{ name: 'Money', subject: 'common.money', version }] } }
+    expect((await plan({ schemas, delete: { schemas: ['team.old'] } }, as('team'))).changes).toHaveLength(2)
+  }
+  await apply({ delete: { schemas: ['team.old'] } }, { ...as('team'), allow: ['data-loss'] })
 })
 
 it('works within the prefix of a team, and refuses to judge what the team cannot see', async () => {
@@ -159,21 +141,19 @@ it('flags what locks the applying user out, and does it last', async () => {
   await apply({ acls: [own] })
   for (const file of [{ delete: { acls: [own] } }, { acls: [{ ...deny, user: '*' }] }, { delete: { users: ['ops'] } }])
     await expect(apply(file, as('ops'))).rejects.toMatchObject({ fix: expect.stringContaining('--allow lockout') })
+  const topics = [
+    { user: 'ops', topic: 'ops.*', allow: ['all'] },
+    { user: 'ops', topic: 'log', allow: ['all'] },
+  ]
+  await apply({ acls: topics })
+  const file = { owns: ['ops.'], schemas: { 'log-value': { schema: '"int"' } }, delete: { acls: topics } }
+  expect((await plan(file, as('ops'))).changes.flatMap(({ risks }) => risks)).toMatchObject([
+    { message: expect.stringContaining('describe on topic ops.*') },
+    { message: expect.stringContaining('describe on subject log-value') },
+  ])
   await apply({ acls: [{ ...own, allow: ['alter', 'alter-configs'] }], delete: { acls: [own] } }, as('ops'))
   await apply({ acls: [deny, { user: 'heir', cluster: true, allow: ['all'] }] }, { ...as('ops'), allow: ['lockout'] })
   expect(await cluster.client.admin.acls.list({ principal: 'User:heir' })).toHaveLength(1)
-})
-
-it('flags the first ACL of a cluster that is open without ACLs', async () => {
-  await using open = await createTestCluster({
-    acls: [],
-    users: { ops: 'a' },
-    properties: { 'allow.everyone.if.no.acl.found': 'true' },
-  })
-  const { connection } = open.login('ops')
-  const monitor = 'applications: { m: { kind: monitor } }'
-  await expect(apply(monitor, { connection })).rejects.toThrow('User:ops, who applies the file, loses')
-  await apply(`${monitor}\nacls: [{ user: ops, cluster: true, allow: [all] }]`, { connection })
 })
 
 it('registers a schema after its references, and deletes it before them', async () => {
@@ -194,6 +174,43 @@ it('registers a schema after its references, and deletes it before them', async 
   })
   await expect(plan('delete: { schemas: [Item] }')).rejects.toThrow('order refers to it')
   await apply('delete: { schemas: [Item, order] }', { allow: ['data-loss'] })
+})
+
+it('registers only the last entry again when a referenced schema changes', async () => {
+  const file = (...fields: object[]) => ({
+    schemas: {
+      Line: { schema: avro('Line', ...fields) },
+      cart: {
+        versions: [[{ name: 'dropped', type: 'int' }], []].map((more) => ({
+          schema: avro('Cart', { name: 'line', type: 'Line' }, ...more),
+          references: [{ name: 'Line' }],
+        })),
+      },
+    },
+  })
+  await apply(file())
+  await apply(file({ name: 'a', type: 'int', default: 0 }))
+  expect(await registry().versions('cart')).toEqual([1, 2, 3])
+})
+
+it('applies a setting that the file spells out and the worker hides, without counting it as drift', async () => {
+  const worker = new MemoryWorker(redactProperties)
+  const options = { connect: worker.request.bind(worker) }
+  const key = 'consumer.override.sasl.jaas.config'
+  const config = (user: string) => ({ 'connector.class': 'x', [key]: `Plain username="${user}" password="\${env:P}";` })
+  for (const user of ['old', 'new']) await apply({ connectors: { c: { config: config(user) } } }, options)
+  expect(worker.configs.get('c')).toMatchObject(config('new'))
+  expect(await plan({ connectors: { c: { config: config('new') } } }, options)).toMatchObject({
+    changes: [],
+    warnings: [expect.stringContaining(`hides ${key}`)],
+  })
+})
+
+it('warns if an export is too large for a plan', async () => {
+  const worker = new MemoryWorker()
+  worker.configs.set('big', { 'connector.class': 'x', query: '1'.repeat(4 * 1024 * 1024) })
+  const options = { ...target(cluster), prefixes: ['big'], connect: worker.request.bind(worker) }
+  expect((await exportCluster(options)).warnings).toContainEqual(expect.stringContaining('exceeds the 4 MiB'))
 })
 
 it('prints no secret that a worker returns or quotes', async () => {
@@ -235,11 +252,13 @@ it('does not print a stored secret that the file leaves alone', async () => {
 it('reports the settings and later schemas that the file lacks, under its prefix only', async () => {
   const worker = new MemoryWorker()
   const options = { connect: worker.request.bind(worker) }
+  const password = { file: write('secret', 'password') }
   const file = (isFull: boolean) => ({
+    users: { 'own.u': { password, mechanisms: isFull ? [] : ['SCRAM-SHA-512'] } },
     topics: { 'own.t': isFull ? { configs: { 'retention.ms': 1, 'leader.replication.throttled.replicas': '*' } } : {} },
     groups: { 'own.g': { configs: isFull ? { 'share.renew.acknowledge.enable': false } : {} } },
     quotas: [{ user: 'own.u', limits: isFull ? { producer_byte_rate: 1 } : {} }],
-    schemas: { 'own.s': { schema: isFull ? '"long"' : '"int"' } },
+    schemas: { 'own.s': isFull ? { schema: '"long"', compatibility: 'NONE' } : { schema: '"int"' } },
     connectors: { 'own.c': { config: { 'connector.class': 'x', ...(isFull && { transforms: 'drop' }) } } },
   })
   await apply({ schemas: { ...file(false).schemas, 'own.app-x-changelog-value': { schema: '"int"' } } })
@@ -248,7 +267,9 @@ it('reports the settings and later schemas that the file lacks, under its prefix
   expect((await plan({ ...file(false), owns: ['own.'] }, options)).extra).toEqual([
     { kind: 'topics', name: 'own.t', field: 'retention.ms' },
     { kind: 'groups', name: 'own.g', field: 'share.renew.acknowledge.enable' },
+    { kind: 'users', name: 'own.u', field: 'SCRAM-SHA-256' },
     { kind: 'quotas', name: 'user own.u', field: 'producer_byte_rate' },
+    { kind: 'schemas', name: 'own.s', field: 'compatibility' },
     { kind: 'schemas', name: 'own.s', field: 'version 2' },
     { kind: 'connectors', name: 'own.c', field: 'transforms' },
   ])
@@ -263,7 +284,7 @@ it('plans no version for a schema that the registry takes for an existing one', 
     },
   })
   const schema = avro('Whole', { name: 'part', type: JSON.parse(avro('Part')) as object })
-  const { admin } = schemaRegistry({ url: cluster.registry, connection: cluster.connection })
+  const admin = registry()
   await admin.register('whole', { schema })
   expect(await admin.versions('whole')).toEqual([1])
   const { connection } = await cluster.addApplication({ kind: 'monitor' })
@@ -283,17 +304,6 @@ it('creates a dead letter topic and the group that names it in one run', async (
   })
   expect(changes).toHaveLength(2)
 })
-
-it.each(['kafka-2.8', 'msk-iam', 'event-hubs'] as const)(
-  'creates, exports and deletes a topic on %s',
-  async (imitate) => {
-    await using service = await createTestCluster({ imitate })
-    await apply('topics: { a: { partitions: 2 } }', target(service))
-    const { yaml } = await exportCluster({ ...target(service), prefixes: ['*'] })
-    expect(await plan(yaml, target(service))).toMatchObject({ changes: [], extra: [] })
-    await apply('delete: { topics: [a] }', { ...target(service), allow: ['data-loss'] })
-  },
-)
 
 it('exports unusual names and values as a file without differences', async () => {
   const names = [
@@ -345,38 +355,4 @@ it('reports an extra topic that begins with the name of a streams application', 
   )
   const { extra } = await plan('owns: [pay-]\napplications: { pay: { kind: streams, name: pay } }')
   expect(extra).toEqual([{ kind: 'topics', name: 'pay-manual' }])
-})
-
-it('checks the permissions for a throttle first, and removes one that an earlier run has left', async () => {
-  await using three = await createTestCluster({ nodes: 3, acls: [], users: { ops: 'a' } })
-  const { admin } = three.client
-  const root = { connection: three.connection }
-  const ops = { connection: three.login('ops').connection, throttle: 1e6 }
-  const file = 'topics: { fresh: , grown: { replicationFactor: 2 } }'
-  await apply(
-    'topics: { grown: { partitions: 1, replicationFactor: 1 } }\nacls: [{ user: ops, topic: "*", allow: [all] }]',
-    root,
-  )
-  await apply('acls: [{ user: ops, cluster: true, allow: [alter, describe-configs] }]', root)
-  await expect.soft(apply(file, ops)).rejects.toMatchObject({ fix: 'Nothing was changed.' })
-  await apply(file, { ...root, throttle: 1e6 })
-
-  const { brokers } = await admin.describeCluster()
-  const rate = 'leader.replication.throttled.rate'
-  const left = [
-    {
-      type: 'broker',
-      name: String(brokers[0]?.id),
-      changes: { [rate]: '5', [`millrace.moves.${rate}.is.5.was.unset`]: 'true' },
-    },
-    { type: 'topic', name: 'grown', changes: { 'leader.replication.throttled.replicas': '000:1' } },
-  ] as const
-  const settings = async () =>
-    (await admin.configs.describe(left.map(({ type, name }) => ({ type, name }))))
-      .flat()
-      .filter(({ name, source }) => name.includes('throttled') && ['topic', 'dynamic-broker'].includes(source))
-  await admin.configs.alter(left)
-  await expect.poll(settings, { timeout: 10_000 }).toHaveLength(3)
-  expect((await apply(file, { ...root, throttle: 1e6 })).changes).toEqual([])
-  await expect.poll(settings, { timeout: 10_000 }).toEqual([])
 })

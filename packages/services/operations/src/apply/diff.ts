@@ -4,7 +4,7 @@ import { findAuthorizationError } from '@millrace/client'
 import type { ClusterFile } from './file/cluster-file.ts'
 import { hasPrefix } from './file/names.ts'
 import { Problems } from './file/problems.ts'
-import { PHASES, type Resource, type Step } from './resource.ts'
+import { PHASES, type Planning, type Resource, type Step } from './resource.ts'
 import { acls } from './resources/acls.ts'
 import { connectors } from './resources/connectors.ts'
 import { groups } from './resources/groups.ts'
@@ -48,7 +48,7 @@ export function explainReadFailure(kind: ResourceKind, error: unknown): string {
 export async function diffCluster(
   target: Target,
   file: ClusterFile,
-  { updateSecrets = false } = target.options,
+  { updateSecrets, rewriteHidden }: Pick<Planning, 'updateSecrets' | 'rewriteHidden'>,
 ): Promise<Diff> {
   const { clusterId } = await target.admin.describeCluster()
   const diff: Diff = { clusterId, steps: [], extra: [], warnings: new Set(), problems: new Problems() }
@@ -76,6 +76,7 @@ export async function diffCluster(
     resource.plan(state.value, {
       file,
       updateSecrets,
+      rewriteHidden,
       principal: target.principal,
       problems: diff.problems,
       add: (step) => void diff.steps.push({ ...step, kind }),

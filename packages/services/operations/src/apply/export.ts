@@ -1,5 +1,6 @@
 import { Document, isCollection, isSeq } from 'yaml'
 import { explainReadFailure, selectResources } from './diff.ts'
+import { MAX_BYTES } from './file/load.ts'
 import type { Exporting } from './resource.ts'
 import { withTarget } from './target.ts'
 import type { ClusterExport, ExportOptions } from './types.ts'
@@ -35,7 +36,15 @@ export function exportState(options: ExportOptions): Promise<ClusterExport> {
     }
     if (variables.size > 0)
       warnings.push('Secrets are not exported. The file refers to an environment variable for each.')
-    return { document, yaml: toYaml(document), warnings }
+    const yaml = toYaml(document)
+    const oversized = Object.entries({ YAML: yaml, JSON: JSON.stringify(document, null, 2) })
+      .filter(([, text]) => Buffer.byteLength(text) >= MAX_BYTES)
+      .map(([format]) => format)
+    if (oversized.length > 0)
+      warnings.push(
+        `As ${oversized.join(' or ')}, the file exceeds the 4 MiB that plan and apply accept. Split it into a directory, or export each --prefix separately.`,
+      )
+    return { document, yaml, warnings }
   })
 }
 

@@ -50,8 +50,9 @@ export function apply(given: ClusterFile, options: ApplyOptions): Promise<Cluste
 }
 
 async function checkedDiff(target: Target, file: ClusterFile, mode: Mode): Promise<Diff> {
+  const { updateSecrets = false } = target.options
   for (let attempt = 0; ; attempt++) {
-    const diff = await diffCluster(target, file)
+    const diff = await diffCluster(target, file, { updateSecrets, rewriteHidden: mode === 'apply' })
     const errors = await checkSteps(target, diff, mode)
     const pauseMs = METADATA_PAUSES_MS[attempt]
     if (pauseMs === undefined || !errors.some((error) => hasCode(error, ...STALE))) {
@@ -222,7 +223,7 @@ async function runSteps(target: Target, steps: readonly PlannedStep[]): Promise<
 /** Waits until the cluster reports the state of the file. It never writes again, because that could undo another client's change. */
 async function verify(target: Target, file: ClusterFile): Promise<void> {
   for (let attempt = 0; ; attempt++) {
-    const [step] = (await diffCluster(target, file, { ...target.options, updateSecrets: false })).steps
+    const [step] = (await diffCluster(target, file, { updateSecrets: false, rewriteHidden: false })).steps
     if (step === undefined) return
     const pauseMs = VERIFY_PAUSES_MS[attempt]
     if (pauseMs === undefined)

@@ -73,6 +73,8 @@ export interface Planning {
   readonly file: ClusterFile
   readonly principal: string | null
   readonly updateSecrets: boolean
+  /** Whether to write the values that the file spells out, but the cluster hides. They never count as a difference. */
+  readonly rewriteHidden: boolean
   readonly problems: Problems
   add<Item>(step: Step<Item>): void
   /** Reports an existing resource if the file does not mention it, but owns one of `owners`, by default its name. */

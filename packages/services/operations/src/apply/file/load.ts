@@ -8,7 +8,7 @@ import { parseDocuments } from './parse.ts'
 import { FileProblem, locationText, Problems } from './problems.ts'
 import type { ReadContext, ShapeValue } from './shapes.ts'
 
-const MAX_BYTES = 4 * 1024 * 1024
+export const MAX_BYTES = 4 * 1024 * 1024
 const IGNORED = /^(\..*|node_modules)$/
 /** Where schemas are kept, also those that no file refers to. */
 const SCHEMA_PATH = /(^|[/\\])schemas[/\\].*\.json$|\.schema\.json$/i

@@ -1,3 +1,4 @@
+import { isIP } from 'node:net'
 import { getOrInsert } from '@millrace/base'
 import type { Acl, Admin } from '@millrace/client'
 import { LONG_TIMEOUT } from '../../cluster-view.ts'
@@ -19,7 +20,7 @@ export const acls: Resource<State> = {
 
   read: async ({ admin }) => ({ existing: await readAcls(admin), authorizer: await readAuthorizerSettings(admin) }),
 
-  plan({ existing, authorizer }, { file, principal, add, found, warn }) {
+  plan({ existing, authorizer }, { file, principal, problems, add, found, warn }) {
     const created = [...file.acls.declared].filter(([name]) => !existing.has(name))
     const deleted = [...file.acls.deleted].filter(([name]) => existing.has(name))
     const lockouts = findLockouts({ existing, created: created.map(([, { acl }]) => acl), file, principal, authorizer })
@@ -41,6 +42,11 @@ export const acls: Resource<State> = {
     }
     for (const entry of created) {
       const { acl, at } = entry[1]
+      // Only new ACLs are checked, so that a file can keep or delete those that exist.
+      const problem = creationProblem(acl)
+      if (problem !== null) problems.add(at, problem)
+      else if (acl.host.includes('/'))
+        warn(`${locationText(at)}: "${entry[0]}" matches no client on brokers without CIDR ranges, such as Millrace.`)
       // Not an error, because clusters accept such ACLs, and their export must be valid.
       if (matchesNoTopic(acl))
         warn(`${locationText(at)}: "${entry[0]}" matches no topic. Write one name, or a prefix with a final *.`)
@@ -74,6 +80,14 @@ export const acls: Resource<State> = {
 
 async function readAcls(admin: Admin): Promise<ReadonlyMap<string, Acl>> {
   return new Map((await admin.acls.list({}, LONG_TIMEOUT)).map((acl) => [aclName(acl), acl]))
+}
+
+function creationProblem({ resourceType, patternType, host }: Acl): string | null {
+  if (resourceType === 'cluster' && patternType === 'prefixed') return 'An ACL for the cluster cannot be prefixed.'
+  const [, address = '', bits = '0'] = /^\[?(.*?)\]?(?:\/(\d+))?$/.exec(host) ?? []
+  const family = isIP(address)
+  if (host === '*' || (family !== 0 && Number(bits) <= (family === 4 ? 32 : 128))) return null
+  return `The host "${host}" matches no client. Write an IP address, or "*" for all.`
 }
 
 function matchesNoTopic({ resourceType, resourceName, patternType }: Acl): boolean {

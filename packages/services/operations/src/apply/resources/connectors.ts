@@ -97,8 +97,16 @@ function planConnector(
     result: compare(stored?.get(key), value),
   })).filter(({ result }) => result !== 'same')
   if (stored !== undefined && changed.length === 0) return
-  if (stored !== undefined && !planning.updateSecrets && changed.every(({ result }) => result === 'unknown'))
-    return planning.warn(`The secrets of connector ${name} cannot be compared. To rewrite them, use --update-secrets.`)
+  // A value that is not a secret is changed by editing the file, and nobody would think of --update-secrets then.
+  const hidden = changed.filter(({ value, result }) => result === 'unknown' && !isSecret(value))
+  for (const { key } of hidden)
+    planning.warn(`The worker hides ${key} of connector ${name}, so it cannot be compared. Each apply writes it.`)
+  const mustWrite = planning.updateSecrets || (planning.rewriteHidden && hidden.length > 0)
+  if (stored !== undefined && !mustWrite && changed.every(({ result }) => result === 'unknown')) {
+    if (hidden.length === 0)
+      planning.warn(`The secrets of connector ${name} cannot be compared. To rewrite them, use --update-secrets.`)
+    return
+  }
   const merged = new Map<string, string | Secret>(stored)
   for (const { key, value } of changed)
     if (value === null) merged.delete(key)

@@ -34,7 +34,7 @@ interface AclChanges {
   readonly authorizer: AuthorizerSettings
 }
 
-type Permission = readonly [operation: Acl['operation'], type: Acl['resourceType'], name: string]
+type Permission = readonly [operation: Acl['operation'], type: Acl['resourceType'] | 'subject', name: string]
 
 const IMPLIED_BY: Readonly<Record<string, readonly string[]>> = {
   describe: ['read', 'write', 'delete', 'alter'],
@@ -82,7 +82,10 @@ export function findLockouts({
   return lockouts
 }
 
-function* requiredPermissions({ topics, groups, owns }: ClusterFile): Generator<Permission> {
+function* requiredPermissions({ topics, groups, schemas, owns }: ClusterFile): Generator<Permission> {
+  for (const name of schemas.declared.keys()) yield ['describe-configs', 'subject', name]
+  for (const name of [...schemas.declared.keys(), ...schemas.deleted.keys()]) yield ['describe', 'subject', name]
+  for (const prefix of owns) yield ['describe', 'topic', `${prefix}*`]
   for (const name of groups.declared.keys()) yield ['describe-configs', 'group', name]
   for (const [name, { configs }] of topics.declared)
     if (configs?.size || hasPrefix(owns, name)) yield ['describe-configs', 'topic', name]
@@ -110,8 +113,14 @@ function indexByResource(acls: Iterable<Acl>): (permission: Permission) => reado
   const lengths = [
     ...new Set(all.filter((acl) => acl.patternType === 'prefixed').map((acl) => acl.resourceName.length)),
   ]
-  return ([, type, name]) =>
+  const find = (type: string, name: string): readonly Acl[] =>
     ['literal *', `literal ${name}`, ...lengths.map((length) => `prefixed ${name.slice(0, length)}`)].flatMap(
       (pattern) => index.get(`${type} ${pattern}`) ?? [],
     )
+  return ([, type, name]) => {
+    if (type !== 'subject') return find(type, name)
+    // The registry applies the ACLs of a subject's topic, and those of a topic with the subject's name.
+    const subject = name.replace(/^:\.[^:]*:/, '')
+    return [...find('topic', subject), ...find('topic', subject.replace(/-(key|value)$/, ''))]
+  }
 }

@@ -1,4 +1,5 @@
 // Changes the replication factor of topics. A partition that is being reassigned has extra replicas for a while, so it counts with its target.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { countText, MillraceError, pluralize, sizeText, sum } from '@millrace/base'
 import {
   type Admin,
@@ -20,6 +21,7 @@ import { hasCode, type Target } from '../target.ts'
 import { checkAlterCluster, requireSameTopics } from './preconditions.ts'
 
 const PROGRESS_INTERVAL_MS = 2_000
+const METADATA_LAG_MS = 500
 
 interface TopicMoves {
   readonly topic: TopicMetadata
@@ -67,7 +69,15 @@ export async function readReplicas(
       ? []
       : (existing.get(name)?.partitions ?? []).map(({ replicas, isr }) => ({ replicas, isr, factor })),
   )
-  if (partitions.some(({ replicas, factor }) => replicas.length !== factor)) return viewCluster(admin)
+  if (partitions.some(({ replicas, factor }) => replicas.length !== factor)) {
+    // A broker reports the replicas of a reassignment a little longer than the controller reports the reassignment.
+    const hasSurplus = ({ topic, replicas }: ClusterView['partitions'][number]): boolean =>
+      replicas.length > (declared.get(topic)?.replicationFactor ?? Infinity)
+    const view = await viewCluster(admin)
+    if (!view.partitions.some(hasSurplus)) return view
+    await sleep(METADATA_LAG_MS)
+    return viewCluster(admin)
+  }
   const isCopying =
     partitions.some(({ isr, factor }) => isr.length < factor) && (await visibleReassignments(admin)).length > 0
   return isCopying ? viewCluster(admin) : null

@@ -1,7 +1,7 @@
 // The versions of subjects, as they are and as a plan extends them. Schemas are compared here and not by the registry, which cannot check a schema whose
 // references or compatibility level are only planned.
 import { getOrInsert, toChunks } from '@millrace/base'
-import type { CompatibilityLevel, RegisteredSchema, RegistryAdmin, SchemaType } from '@millrace/registry'
+import type { CompatibilityLevel, RegistryAdmin, SchemaType } from '@millrace/registry'
 import type { byAge, LANGUAGES, ResolvedReference } from '@millrace/registry-server'
 
 const CONCURRENT_REQUESTS = 8
@@ -17,52 +17,70 @@ export interface Version {
   readonly references: readonly { readonly name: string; readonly subject: string; readonly target: Version }[]
 }
 
-export interface Subject {
-  readonly level: CompatibilityLevel
-  /** The oldest first. */
-  readonly versions: readonly Version[]
-}
-
 /** A reference without a context, such as `:.eu:`, has that of its subject. */
 export function qualify(owner: string, subject: string): string {
   return subject.startsWith(':.') ? subject : (/^:\.[^:]*:/.exec(owner)?.[0] ?? '') + subject
 }
 
-/** Reads subjects with all that they refer to. Each version is one object, so references can be compared by identity. */
-export async function readSubjects(
-  registry: RegistryAdmin,
-  names: Iterable<string>,
-): Promise<ReadonlyMap<string, Subject>> {
-  const loaded = new Map<string, Promise<Version>>()
-  const link = async (owner: string, stored: RegisteredSchema): Promise<Version> => ({
-    ...stored,
-    subject: owner,
-    references: await Promise.all(
-      stored.references.map(async ({ name, subject, version }) => ({
+/** Reads versions with all that they refer to. Each version is one object, so references can be compared by identity. */
+export class SubjectReader {
+  readonly #registry: RegistryAdmin
+  readonly #loaded = new Map<string, Promise<Version>>()
+
+  constructor(registry: RegistryAdmin) {
+    this.#registry = registry
+  }
+
+  /** The oldest first; none if the subject does not exist. */
+  async versions(subject: string): Promise<readonly Version[]> {
+    const versions: Version[] = []
+    for (const number of await this.#numbers(subject)) versions.push(await this.#read(subject, number))
+    return versions
+  }
+
+  /** By default the latest; null if it does not exist. */
+  async version(subject: string, number?: number): Promise<Version | null> {
+    const wanted = number ?? (await this.#numbers(subject)).at(-1)
+    return wanted === undefined ? null : this.#read(subject, wanted).catch(nullIfMissing)
+  }
+
+  /** The level in effect. Unlike the other methods, it needs `describe-configs` on the subject. */
+  async level(subject: string): Promise<CompatibilityLevel> {
+    return (await this.#registry.compatibility(subject).catch(nullIfMissing)) ?? this.#registry.compatibility()
+  }
+
+  /** The level that a subject has if none is set for it. */
+  inheritedLevel(subject: string): Promise<CompatibilityLevel> {
+    const context = qualify(subject, '')
+    return context === '' ? this.#registry.compatibility() : this.level(context)
+  }
+
+  async #numbers(subject: string): Promise<readonly number[]> {
+    return (await this.#registry.versions(subject).catch(nullIfMissing)) ?? []
+  }
+
+  #read(owner: string, number: number): Promise<Version> {
+    return getOrInsert(this.#loaded, `${number} ${owner}`, async () => {
+      const stored = await this.#registry.schema(owner, number)
+      const references = stored.references.map(async ({ name, subject, version }) => ({
         name,
         subject,
-        target: await readVersion(qualify(owner, subject), version),
-      })),
-    ),
-  })
-  const readVersion = (subject: string, version: number): Promise<Version> =>
-    getOrInsert(loaded, `${version} ${subject}`, async () => link(subject, await registry.schema(subject, version)))
-  const readSubject = async (name: string): Promise<readonly [string, Subject]> => {
-    const versions: Version[] = []
-    for (const number of (await registry.versions(name).catch(nullIfMissing)) ?? [])
-      versions.push(await readVersion(name, number))
-    return [
-      name,
-      {
-        versions,
-        level: (await registry.compatibility(name).catch(nullIfMissing)) ?? (await registry.compatibility()),
-      },
-    ]
+        target: await this.#read(qualify(owner, subject), version),
+      }))
+      return { ...stored, subject: owner, references: await Promise.all(references) }
+    })
   }
-  const subjects: (readonly [string, Subject])[] = []
-  for (const chunk of toChunks(new Set(names), CONCURRENT_REQUESTS))
-    subjects.push(...(await Promise.all(chunk.map(readSubject))))
-  return new Map(subjects)
+}
+
+/** Reads a value for each key, a few at a time. */
+export async function readEach<Key, Value>(
+  keys: Iterable<Key>,
+  read: (key: Key) => Promise<Value>,
+): Promise<ReadonlyMap<Key, Value>> {
+  const entries: (readonly [Key, Value])[] = []
+  for (const chunk of toChunks(new Set(keys), CONCURRENT_REQUESTS))
+    entries.push(...(await Promise.all(chunk.map(async (key) => [key, await read(key)] as const))))
+  return new Map(entries)
 }
 
 function nullIfMissing(error: unknown): null {
@@ -104,6 +122,25 @@ export class SchemaComparer {
       candidates.findLast((one) => this.#parse(one).canonical === canonical) ??
       candidates.findLast(({ schema }) => schema === normalized)
     )
+  }
+
+  /** Like `find`, but the references with one of the names `unpinned` may be to any version of their subjects. */
+  findUnpinned(versions: readonly Version[], wanted: Version, unpinned: ReadonlySet<string>): Version | undefined {
+    const variants = new Map<string, Version>()
+    return versions.findLast((candidate) => {
+      const references = wanted.references.map((one) => {
+        const used = candidate.references.find(({ name }) => name === one.name)
+        return unpinned.has(one.name) && used?.target.subject === one.target.subject ? used : one
+      })
+      const key = references.map(({ target }) => target.version).join()
+      const variant = getOrInsert(variants, key, () => ({ ...wanted, references }))
+      try {
+        return this.find([candidate], variant) !== undefined
+      } catch {
+        // The text is invalid with the references of this candidate, so it is not the text of the candidate.
+        return false
+      }
+    })
   }
 
   /** Why a version cannot follow the earlier ones; null if it can. */

@@ -4,15 +4,21 @@ import type { ReferenceSpec, SubjectSpec, VersionSpec } from '../file/cluster-fi
 import { hasPrefix } from '../file/names.ts'
 import { FileProblem } from '../file/problems.ts'
 import type { Operation, Planning, Resource } from '../resource.ts'
-import { qualify, readSubjects, SchemaComparer, type Subject, type Version } from './schema-history.ts'
+import { qualify, readEach, SchemaComparer, SubjectReader, type Version } from './schema-history.ts'
 
 /** Serializers register these for the internal topics of streams applications. */
 const APPLICATION_SUBJECT = /-(changelog|repartition)-(key|value)$/
 
 interface State {
   readonly names: readonly string[]
-  /** Has each subject that the file mentions, without versions if it does not exist. */
-  readonly subjects: ReadonlyMap<string, Subject>
+  /** The versions of the declared and the deleted subjects, and of those that may refer to a deleted one. */
+  readonly subjects: ReadonlyMap<string, readonly Version[]>
+  /** The levels of the declared subjects. */
+  readonly levels: ReadonlyMap<string, CompatibilityLevel>
+  /** The levels that the owned subjects without `compatibility` are expected to have. */
+  readonly inheritedLevels: ReadonlyMap<string, CompatibilityLevel>
+  /** The registered version for each reference that does not resolve to an entry of the file. */
+  readonly referenced: ReadonlyMap<ReferenceSpec, Version | null>
   readonly comparer: SchemaComparer
   /** The version that the registry returns for an entry, although its text differs. */
   readonly equivalents: ReadonlyMap<VersionSpec, number>
@@ -21,23 +27,34 @@ interface State {
 export const schemas: Resource<State> = {
   kind: 'schemas',
 
-  async read(target, { schemas: { declared, deleted } }) {
+  async read(target, { schemas: { declared, deleted }, owns }) {
     const registry = await target.registry()
+    const reader = new SubjectReader(registry)
     const names = await registry.subjects()
-    const referenced = [...declared].flatMap(([owner, { versions }]) =>
-      versions.flatMap(({ references }) => references.map(({ name, subject = name }) => qualify(owner, subject))),
-    )
     // Any subject may refer to one that is to be deleted.
     const others = names.some((name) => deleted.has(name)) ? names : []
-    const subjects = await readSubjects(registry, [...declared.keys(), ...deleted.keys(), ...referenced, ...others])
+    const subjects = await readEach([...declared.keys(), ...deleted.keys(), ...others], (name) => reader.versions(name))
+    const inheriting = [...declared.keys()].filter(
+      (name) => hasPrefix(owns, name) && declared.get(name)?.compatibility === undefined,
+    )
     const comparer = await SchemaComparer.load()
-    return { names, subjects, comparer, equivalents: await findEquivalents(registry, declared, { subjects, comparer }) }
+    return {
+      names,
+      subjects,
+      comparer,
+      levels: await readEach(declared.keys(), (name) => reader.level(name)),
+      inheritedLevels: await readEach(inheriting, (name) => reader.inheritedLevel(name)),
+      referenced: await readReferenced(reader, declared),
+      equivalents: await findEquivalents(registry, declared, { subjects, comparer }),
+    }
   },
 
   plan(state, planning) {
     const planner = new VersionPlanner(state, planning)
     for (const [name, { at, compatibility, versions }] of planning.file.schemas.declared) {
-      const { level } = state.subjects.get(name) as Subject
+      const level = state.levels.get(name) as CompatibilityLevel
+      if (level !== (state.inheritedLevels.get(name) ?? level))
+        planning.foundFields(name, { existing: ['compatibility'] })
       if (compatibility !== undefined && compatibility !== level)
         planning.add({
           name,
@@ -56,10 +73,12 @@ export const schemas: Resource<State> = {
 
   async export(target, { prefixes }) {
     const registry = await target.registry()
-    const subjects = await readSubjects(
-      registry,
-      (await registry.subjects()).filter((name) => hasPrefix(prefixes, name)).toSorted(),
-    )
+    const reader = new SubjectReader(registry)
+    const names = (await registry.subjects()).filter((name) => hasPrefix(prefixes, name)).toSorted()
+    const subjects = await readEach(names, async (name) => ({
+      versions: await reader.versions(name),
+      level: await reader.level(name),
+    }))
     const comparer = await SchemaComparer.load()
     // Deleted versions leave gaps in the numbers, which another registry does not repeat.
     const exportReference = ({ name, subject, target: used }: Version['references'][number]): object => {
@@ -80,6 +99,20 @@ export const schemas: Resource<State> = {
   },
 }
 
+/** Reads only the versions that are referred to, because their subjects may belong to other teams. */
+function readReferenced(
+  reader: SubjectReader,
+  declared: ReadonlyMap<string, SubjectSpec>,
+): Promise<State['referenced']> {
+  const subjects = new Map<ReferenceSpec, string>()
+  for (const [owner, { versions }] of declared)
+    for (const reference of versions.flatMap(({ references }) => references)) {
+      const subject = qualify(owner, reference.subject ?? reference.name)
+      if (reference.version !== undefined || !declared.get(subject)?.versions.length) subjects.set(reference, subject)
+    }
+  return readEach(subjects.keys(), (reference) => reader.version(subjects.get(reference) as string, reference.version))
+}
+
 /** A registry adds no version for a schema that it takes for an existing one, such as one with its references inlined. */
 async function findEquivalents(
   registry: RegistryAdmin,
@@ -90,7 +123,7 @@ async function findEquivalents(
   for (const [subject, { versions }] of declared)
     for (const spec of versions) {
       const { type, schema, references } = spec
-      const stored = subjects.get(subject)?.versions ?? []
+      const stored = subjects.get(subject) ?? []
       if (references.length > 0 || stored.length === 0) continue
       try {
         if (comparer.find(stored, { subject, version: null, type, schema, references: [] }) !== undefined) continue
@@ -144,9 +177,10 @@ class VersionPlanner {
 
   #planEntry(subject: string, spec: VersionSpec, index: number): Version {
     const { at, type, schema, references, unchecked } = spec
-    const { comparer, subjects, equivalents } = this.#state
-    const stored = subjects.get(subject) as Subject
-    const { compatibility: level = stored.level, versions } = this.#declared(subject)
+    const { comparer, subjects, levels, equivalents } = this.#state
+    const stored = subjects.get(subject) ?? []
+    const { compatibility: level = levels.get(subject) as CompatibilityLevel, versions } = this.#declared(subject)
+    const isLast = index === versions.length - 1
     const previous = index === 0 ? undefined : this.plan(subject, index - 1)
     const wanted: Version = {
       subject,
@@ -155,17 +189,24 @@ class VersionPlanner {
       schema,
       references: references.map((one) => this.#resolve(subject, one)),
     }
-    const history = getOrInsert(this.#histories, subject, () => [...stored.versions])
-    const found = comparer.find(history, wanted) ?? history.find(({ version }) => version === equivalents.get(spec))
+    const history = getOrInsert(this.#histories, subject, () => [...stored])
+    // Only the last entry follows a referenced subject. Otherwise each change there would register all entries again.
+    const unpinned = new Set(
+      references.filter((one) => (one.version ?? one.entry) === undefined).map(({ name }) => name),
+    )
+    const found =
+      (isLast || unpinned.size === 0 ? undefined : comparer.findUnpinned(stored, wanted, unpinned)) ??
+      comparer.find(history, wanted) ??
+      history.find(({ version }) => version === equivalents.get(spec))
     if (found !== undefined) {
       if (previous?.version === null && found.version !== null)
         throw new FileProblem(
           at,
           `This is version ${found.version} of ${subject}. The entry before it is not registered, and would become the latest. Remove that entry.`,
         )
-      if (index === versions.length - 1 && found !== history.at(-1)) {
+      if (isLast && found !== history.at(-1)) {
         this.#planning.warn(`The schema of ${subject} is registered, but the subject has a later version.`)
-        const later = stored.versions.slice(history.indexOf(found) + 1)
+        const later = stored.slice(history.indexOf(found) + 1)
         this.#planning.foundFields(subject, { existing: later.map(({ version }) => `version ${version}`) })
       }
       return found
@@ -173,7 +214,7 @@ class VersionPlanner {
     const problem = comparer.incompatibility(history, wanted, level)
     if (problem !== null && !unchecked)
       throw new FileProblem(at, `The schema of ${subject} is not ${level} compatible: ${problem}`)
-    const latest = stored.versions.at(-1)
+    const latest = stored.at(-1)
     this.#planning.add({
       name: subject,
       at,
@@ -193,7 +234,8 @@ class VersionPlanner {
     return wanted
   }
 
-  #resolve(owner: string, { at, name, subject = name, version, entry }: ReferenceSpec): Version['references'][number] {
+  #resolve(owner: string, reference: ReferenceSpec): Version['references'][number] {
+    const { at, name, subject = name, version, entry } = reference
     const qualified = qualify(owner, subject)
     const { declared, deleted } = this.#planning.file.schemas
     if (deleted.has(qualified)) throw new FileProblem(at, `The reference is to ${subject}, which the file deletes.`)
@@ -202,10 +244,8 @@ class VersionPlanner {
     const count = declared.get(qualified)?.versions.length ?? 0
     if ((entry ?? 0) > count) throw new FileProblem(at, `The file has ${pluralize(count, 'version')} of ${subject}.`)
     if (version === undefined && count > 0) return { name, subject, target: this.plan(qualified, (entry ?? count) - 1) }
-    const target = this.#state.subjects
-      .get(qualified)
-      ?.versions.findLast((one) => version === undefined || one.version === version)
-    if (target !== undefined) return { name, subject, target }
+    const target = this.#state.referenced.get(reference) ?? null
+    if (target !== null) return { name, subject, target }
     throw new FileProblem(
       at,
       `${version === undefined ? 'Subject' : `Version ${version} of`} ${subject} is not registered. Declare the subject in the file, and refer to it without version.`,
@@ -218,11 +258,11 @@ function planDeletions({ subjects }: State, { file, add, problems }: Planning): 
   const remaining = new Map(file.schemas.deleted)
   const planDeletion = (name: string): void => {
     const at = remaining.get(name)?.at
-    const versions = subjects.get(name)?.versions ?? []
+    const versions = subjects.get(name) ?? []
     if (at === undefined || versions.length === 0) return
     remaining.delete(name)
-    for (const [other, subject] of subjects) {
-      if (!subject.versions.some(({ references }) => references.some(({ target }) => target.subject === name))) continue
+    for (const [other, history] of subjects) {
+      if (!history.some(({ references }) => references.some(({ target }) => target.subject === name))) continue
       if (file.schemas.deleted.has(other)) planDeletion(other)
       else problems.add(at, `Subject ${name} cannot be deleted, because ${other} refers to it.`)
     }

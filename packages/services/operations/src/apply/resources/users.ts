@@ -54,10 +54,11 @@ async function readUsers(admin: Admin): Promise<State> {
   )
 }
 
-function planPasswords(existing: State, { file, principal, updateSecrets, add, warn }: Planning): void {
+function planPasswords(existing: State, { file, principal, updateSecrets, add, foundFields, warn }: Planning): void {
   for (const [name, { at, password, mechanisms: listed = [] }] of file.users.declared) {
     const current = existing.get(name) ?? []
     const wanted = listed.length > 0 ? listed : MECHANISMS
+    foundFields(name, { existing: current.filter((one) => !wanted.includes(one)) })
     // With a new password, this client could not open its next connection.
     const isSelf = principal === `User:${name}`
     if (updateSecrets && isSelf)
