@@ -16,6 +16,7 @@ topics:
       retention.ms: -1
       local.retention.ms: 10s
       segment.ms: 10s
+  payment-reminders: { partitions: 1 }
   emails: { partitions: 1 }
   emails.dead: { partitions: 1 }
 
@@ -30,8 +31,13 @@ applications:
   customers: { kind: connector, group: customers-worker, outputs: [customers] }
   revenue: { kind: streams, name: revenue, topics: [orders, customers], outputs: [revenue, reminders] }
   reports: { kind: connector, group: reports-worker, name: reports, topics: [revenue] }
-  billing: { kind: consumer, topics: [orders], outputs: [invoices, emails], group: billing, transactionalId: billing-1 }
-  emails: { kind: queue, topics: [emails], group: emails, deadLetterTopic: emails.dead }
+  billing:
+    kind: consumer
+    topics: [orders]
+    outputs: [invoices, emails, payment-reminders]
+    group: billing
+    transactionalId: billing-1
+  emails: { kind: queue, topics: [emails], outputs: [payment-reminders], group: emails, deadLetterTopic: emails.dead }
   support: { kind: send-back, topics: [emails], deadLetterTopic: emails.dead }
 
 users:

@@ -35,7 +35,14 @@ export interface Email {
   readonly orderId: string
   readonly customerId: string
   readonly subject: string
+  /** In milliseconds since the Unix epoch. */
+  readonly invoicedAt: number
 }
+
+/** How long a customer has to pay an invoice. A real shop would wait for weeks. */
+export const PAYMENT_TERM_MS = 3_000
+
+export type PaymentReminder = Pick<Email, 'orderId' | 'invoicedAt'>
 
 /** Asks the customer to review an order. */
 export interface Reminder {

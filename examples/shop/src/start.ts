@@ -91,7 +91,7 @@ async function showProgress(shop: Shop): Promise<void> {
 }
 
 function printVerdict({ orders, problems }: Verdict): void {
-  const clean = `Verdict: clean. Each of ${orders} orders has one invoice and an e-mail, revenue adds up, and no dead letter was sent back twice.`
+  const clean = `Verdict: clean. Each of ${orders} orders has one invoice and an e-mail, revenue adds up, unpaid orders got one payment reminder, and no dead letter was sent back twice.`
   const failed = [`Verdict: failed, after ${orders} orders.`, ...problems].join('\n  - ')
   print('verdict', problems.length === 0 ? clean : failed, { orders, problems })
 }

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest'
+import { PAYMENT_TERM_MS } from '../../../examples/shop/src/records.ts'
 import { type Facts, judge } from '../../../examples/shop/src/verdict/judge.ts'
 
 const hour = '2026-01-31T12:00:00Z'
@@ -16,7 +17,14 @@ const [A, B, UNKNOWN] = [
 ]
 const DE = { hour, country: 'DE', orders: 2, cents: 350 }
 const WITH_UNKNOWN = { ...DE, orders: 3, cents: 357 }
-const NOTIFIED = { emailsSent: ['a', 'b', 'unknown'], reminders: ['a', 'b', 'unknown'] }
+const paid = (orderId: string, afterMs: number) => ({ orderId, invoicedAt: 1, paidAt: 1 + afterMs })
+const reminded = (orderId: string, afterMs = PAYMENT_TERM_MS) => ({ orderId, invoicedAt: 1, deliveredAt: 1 + afterMs })
+const NOTIFIED = {
+  emailsSent: ['a', 'b', 'unknown'],
+  reminders: ['a', 'b', 'unknown'],
+  paymentReminders: [reminded('b'), reminded('unknown')],
+}
+const BOTH_REMINDED = [reminded('a'), reminded('b')]
 
 /** Two acknowledged orders, of which one was a dead letter, and an order with an unknown outcome that was not written. */
 const CLEAN: Facts = {
@@ -24,6 +32,8 @@ const CLEAN: Facts = {
   invoices: [A, B],
   revenue: [DE],
   reminders: ['a', 'b'],
+  payments: [paid('a', PAYMENT_TERM_MS - 1)],
+  paymentReminders: [reminded('b')],
   emailsSent: ['a', 'b'],
   deadLetters: ['b'],
   sentBack: ['b'],
@@ -33,6 +43,8 @@ const CLEAN: Facts = {
 it.each<[string, Partial<Facts>]>([
   ['an order with an unknown outcome counts nowhere', {}],
   ['it counts everywhere', { invoices: [A, B, UNKNOWN], revenue: [WITH_UNKNOWN], ...NOTIFIED }],
+  ['a late payment stops its reminder', { payments: [paid('a', PAYMENT_TERM_MS)] }],
+  ['it does not', { payments: [paid('a', PAYMENT_TERM_MS)], paymentReminders: BOTH_REMINDED }],
   ['an e-mail is sent twice', { emailsSent: ['a', 'b', 'a'] }],
   ['two dead letters of one e-mail are each sent back', { deadLetters: ['b', 'b'], sentBack: ['b', 'b'] }],
 ])('the verdict is clean if %s', (_, change) => {
@@ -42,7 +54,7 @@ it.each<[string, Partial<Facts>]>([
 it.each<[string, Partial<Facts>, RegExp]>([
   [
     'nothing was sold',
-    { orders: [], invoices: [], revenue: [], reminders: [], emailsSent: [] },
+    { orders: [], invoices: [], revenue: [], reminders: [], paymentReminders: [], emailsSent: [] },
     /^no order was acknowledged/,
   ],
   ['a service is behind', { lag: { billing: 3 } }, /billing has not processed: 3/],
@@ -69,6 +81,11 @@ it.each<[string, Partial<Facts>, RegExp]>([
   ['a timer is lost', { reminders: ['a'] }, /without a reminder: 1, such as order b/],
   ['a timer fires twice', { reminders: ['a', 'b', 'a'] }, /several reminders: 1, such as order a/],
   ['a timer outlives its order', { reminders: ['a', 'b', 'x'] }, /reminders that match no order/],
+  ['a scheduled record is lost', { paymentReminders: [] }, /without a payment reminder: 1, such as order b/],
+  ['it is repeated', { paymentReminders: [reminded('b'), reminded('b')] }, /several payment reminders: 1/],
+  ['it is early', { paymentReminders: [reminded('b', PAYMENT_TERM_MS - 1)] }, /came early: 1/],
+  ['it has no order', { paymentReminders: [reminded('b'), reminded('x')] }, /payment reminders that match no order/],
+  ['its cancellation is ignored', { paymentReminders: BOTH_REMINDED }, /cancelled in time: 1, such as order a/],
   ['an e-mail is missing', { emailsSent: ['a', 'a'] }, /without an e-mail: 1, such as order b/],
   [
     'an e-mail announces an invoice that does not exist',

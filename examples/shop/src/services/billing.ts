@@ -1,6 +1,6 @@
-// Billing: writes one invoice and one e-mail job for each order. Both are committed with the order's offset in one transaction.
+// Billing: writes an invoice and an e-mail job for each order, and schedules a payment reminder. All are committed with the order's offset in one transaction.
 import { json } from '@millrace/client'
-import { type Email, type Invoice, type Order, ORDER_V1 } from '../records.ts'
+import { type Email, type Invoice, type Order, ORDER_V1, PAYMENT_TERM_MS, type PaymentReminder } from '../records.ts'
 import { client, registry } from './environment.ts'
 
 // With a fixed instance ID, a restarted process takes over at once, instead of waiting for the old one's session to expire.
@@ -10,21 +10,25 @@ const consumer = client.consumer({
   topics: ['orders'],
   value: registry.avro({ schema: ORDER_V1 }),
 })
-const producer = client.producer({ transactionalId: 'billing-1', value: json<Invoice | Email>() })
+const producer = client.producer({ transactionalId: 'billing-1', value: json<Invoice | Email | PaymentReminder>() })
 process.once('SIGTERM', () => void client.close())
 
 function bill({ id: orderId, customerId, cents }: Order) {
+  const invoicedAt = Date.now()
+  const subject = `Your invoice for order ${orderId}`
+  const reminder = { topic: 'payment-reminders', key: orderId, value: { orderId, invoicedAt } }
   return [
     { topic: 'invoices', key: orderId, value: { orderId, cents } },
-    { topic: 'emails', key: orderId, value: { orderId, customerId, subject: `Your invoice for order ${orderId}` } },
+    { topic: 'emails', key: orderId, value: { orderId, customerId, subject, invoicedAt } },
+    // It waits in the cluster, where a payment can cancel it by its ID.
+    { ...reminder, deliverAfter: PAYMENT_TERM_MS, scheduleId: orderId },
   ]
 }
 
 await consumer.runInTransactions(producer, (orders, transaction) => {
-  const sends = orders.map((order) => {
+  for (const order of orders) {
     const records = order.value === null ? [] : bill(order.value)
-    // Each order of the batch continues its own trace.
-    return client.trace(order, () => transaction.sendAll(records), { group: 'billing' })
-  })
-  return Promise.all(sends)
+    // Each order of the batch continues its own trace. The commit waits for the records, so the next batch need not.
+    client.trace(order, () => void transaction.sendAll(records), { group: 'billing' })
+  }
 })

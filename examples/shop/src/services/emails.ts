@@ -6,14 +6,23 @@ import { client, variable } from './environment.ts'
 
 const ledger = new Ledger(variable('LEDGER_DIRECTORY'))
 const queue = client.queue({ group: 'emails', topics: ['emails'], value: json<Email>() })
+const producer = client.producer()
 process.once('SIGTERM', () => void client.close())
 
+/** A payment cancels the reminder that billing has scheduled. It is safe to repeat. */
+async function pay({ orderId, invoicedAt }: Email): Promise<void> {
+  await producer.cancel({ topic: 'payment-reminders', scheduleId: orderId })
+  ledger.recordPayment({ orderId, invoicedAt, paidAt: Date.now() })
+}
+
 const options = { concurrency: 10, retry: { attempts: 3, delayMs: 100 }, deadLetter: 'emails.dead' }
-await queue.run(options, ({ value: email, headers }, { attempt }) => {
+await queue.run(options, async ({ value: email, headers }, { attempt }) => {
   if (email === null) return
   // In place of a mail server: one e-mail in 16 needs a retry, and another one fails until it is sent back.
   const wasSentBack = headers.some(({ key }) => key === 'millrace-sent-back')
   if (email.orderId.endsWith('1') && attempt === 1) throw new Error('the mail server is busy')
   if (email.orderId.endsWith('0') && !wasSentBack) throw new Error('the mailbox is full')
+  // In place of the customers: half of them pay as soon as they get the invoice.
+  if (email.orderId < '8') await pay(email)
   ledger.recordEmail(email.orderId)
 })

@@ -1,6 +1,6 @@
 // Gathers the evidence for a verdict from the ledger, the topics and PostgreSQL.
 import { type Client, json, type RecordHeader } from '@millrace/client'
-import type { Email, Invoice, Reminder } from '../records.ts'
+import type { Email, Invoice, PaymentReminder, Reminder } from '../records.ts'
 import { query } from '../run/database.ts'
 import type { Facts, RevenueRow } from './judge.ts'
 import type { Ledger } from './ledger.ts'
@@ -9,6 +9,7 @@ const REVENUE = `SELECT to_char(hour AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:S
 
 interface Entry<Value> {
   readonly value: Value
+  readonly timestamp: number
   readonly headers: readonly RecordHeader[]
 }
 
@@ -18,6 +19,7 @@ export async function gatherFacts(client: Client, ledger: Ledger, databaseUrl: s
   const emailsSent = ledger.emails()
   const revenue = await readRevenue(databaseUrl)
   const reminders = await readTopic<Reminder>(client, 'reminders')
+  const paymentReminders = await readTopic<PaymentReminder>(client, 'payment-reminders')
   const emails = await readTopic<Email>(client, 'emails')
   const deadLetters = await readTopic<Email>(client, 'emails.dead')
   const invoices = await readTopic<Invoice>(client, 'invoices')
@@ -27,6 +29,8 @@ export async function gatherFacts(client: Client, ledger: Ledger, databaseUrl: s
     invoices: invoices.map(({ value }) => value),
     revenue,
     reminders: reminders.map(({ value }) => value.orderId),
+    payments: ledger.payments(),
+    paymentReminders: paymentReminders.map(({ value, timestamp }) => ({ ...value, deliveredAt: timestamp })),
     emailsSent,
     deadLetters: deadLetters.map(({ value }) => value.orderId),
     sentBack: sentBack.map(({ value }) => value.orderId),
@@ -46,7 +50,8 @@ async function ordersLag(client: Client, group: string): Promise<number> {
 /** All committed records of a topic. */
 async function readTopic<Value>(client: Client, topic: string): Promise<Entry<Value>[]> {
   const records: Entry<Value>[] = []
-  for await (const { value, headers } of client.consumer({ assign: [{ topic }], until: 'end', value: json<Value>() }))
-    if (value !== null) records.push({ value, headers })
+  const consumer = client.consumer({ assign: [{ topic }], until: 'end', value: json<Value>() })
+  for await (const { value, timestamp, headers } of consumer)
+    if (value !== null) records.push({ value, timestamp, headers })
   return records
 }

@@ -1,6 +1,6 @@
 // The one function that judges any run of the shop.
-import type { Invoice } from '../records.ts'
-import type { LedgerOrder } from './ledger.ts'
+import { type Invoice, PAYMENT_TERM_MS, type PaymentReminder } from '../records.ts'
+import type { LedgerOrder, Payment } from './ledger.ts'
 
 export interface RevenueRow {
   readonly hour: string
@@ -15,6 +15,8 @@ export interface Facts {
   readonly invoices: readonly Invoice[]
   readonly revenue: readonly RevenueRow[]
   readonly reminders: readonly string[]
+  readonly payments: readonly Payment[]
+  readonly paymentReminders: readonly (PaymentReminder & { readonly deliveredAt: number })[]
   readonly emailsSent: readonly string[]
   readonly deadLetters: readonly string[]
   readonly sentBack: readonly string[]
@@ -41,6 +43,7 @@ export function judge(facts: Facts): Verdict {
     ...checkInvoices(placed, facts.invoices),
     ...checkRevenue(placed, facts.revenue),
     ...checkReminders(placed, facts.reminders),
+    ...checkPaymentReminders(placed, facts),
     ...checkEmails(placed, facts),
   ]
   return { orders: acknowledged.length, problems }
@@ -81,6 +84,28 @@ function checkReminders(placed: readonly LedgerOrder[], reminders: readonly stri
     ...report('orders without a reminder', missing),
     ...report('orders with several reminders', repeated),
     ...report('reminders that match no order', unfounded),
+  ]
+}
+
+/** A payment at or after the due time may or may not stop the reminder. */
+function checkPaymentReminders(placed: readonly LedgerOrder[], { payments, paymentReminders }: Facts): string[] {
+  const ids = new Set(placed.map(({ id }) => id))
+  const paid = Map.groupBy(payments, ({ orderId }) => orderId)
+  const orderIds = (reminders: readonly PaymentReminder[]): string[] => reminders.map(({ orderId }) => orderId)
+  const count = counter(orderIds(paymentReminders))
+  const missing = [...ids].filter((id) => !paid.has(id) && count(id) === 0)
+  const repeated = [...ids].filter((id) => count(id) > 1)
+  const unfounded = paymentReminders.filter(({ orderId }) => !ids.has(orderId))
+  const early = paymentReminders.filter(({ invoicedAt, deliveredAt }) => deliveredAt < invoicedAt + PAYMENT_TERM_MS)
+  const cancelled = paymentReminders.filter(({ orderId, invoicedAt }) =>
+    paid.get(orderId)?.some((one) => one.invoicedAt === invoicedAt && one.paidAt < invoicedAt + PAYMENT_TERM_MS),
+  )
+  return [
+    ...report('unpaid orders without a payment reminder', missing),
+    ...report('orders with several payment reminders', repeated),
+    ...report('payment reminders that match no order', orderIds(unfounded)),
+    ...report('payment reminders that came early', orderIds(early)),
+    ...report('payment reminders that were cancelled in time', orderIds(cancelled)),
   ]
 }
 

@@ -1,4 +1,4 @@
-// The ledger: files outside the cluster that know every order and every e-mail. Writes are synchronous, so they survive `kill -9`.
+// The ledger: files outside the cluster that know every order, e-mail and payment. Writes are synchronous, so they survive `kill -9`.
 import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Customer, type Order, startOfHour } from '../records.ts'
@@ -18,7 +18,14 @@ export interface LedgerOrder {
   readonly acknowledgement: Acknowledgement | null
 }
 
-type Book = 'orders' | 'acknowledgements' | 'emails'
+export interface Payment {
+  readonly orderId: string
+  readonly invoicedAt: number
+  /** When the cancellation of the reminder was acknowledged. */
+  readonly paidAt: number
+}
+
+type Book = 'orders' | 'acknowledgements' | 'emails' | 'payments'
 
 export class Ledger {
   readonly #directory: string
@@ -40,6 +47,10 @@ export class Ledger {
     this.#append('emails', orderId)
   }
 
+  recordPayment(payment: Payment): void {
+    this.#append('payments', payment)
+  }
+
   orders(): LedgerOrder[] {
     const acknowledgements = new Map(this.acknowledgements().map((one) => [one.orderId, one]))
     const orders = this.#read<Omit<LedgerOrder, 'acknowledgement'>>('orders')
@@ -53,6 +64,10 @@ export class Ledger {
   /** The order ID of each e-mail that was sent. */
   emails(): string[] {
     return this.#read('emails')
+  }
+
+  payments(): Payment[] {
+    return this.#read('payments')
   }
 
   #append(book: Book, entry: unknown): void {

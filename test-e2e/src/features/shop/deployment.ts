@@ -7,6 +7,7 @@ import { type Service, SERVICE_NAMES } from '../../../../examples/shop/src/layou
 import { query } from '../../../../examples/shop/src/run/database.ts'
 import { Shop } from '../../../../examples/shop/src/shop.ts'
 import type { Facts, Verdict } from '../../../../examples/shop/src/verdict/judge.ts'
+import type { Payment } from '../../../../examples/shop/src/verdict/ledger.ts'
 import { freePorts } from '../../../../packages/node/testing/src/ports.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import type { NodeProgram } from '../../harness/cluster/node-program.ts'
@@ -20,6 +21,14 @@ const PROGRESS = 10
 export const TIMEOUT_MS = 180_000
 /** The node of each site that is not started at first. */
 export const SPARE = 4
+
+/** The lines of the services that need a scheduler, which the nodes of the last release do not have. */
+const SCHEDULING = { billing: '{ ...reminder, deliverAfter', emails: "if (email.orderId < '8')" } as const
+
+/** Lets an order have one payment reminder or none. */
+export function latePayment(orderId: string): Payment {
+  return { orderId, invoicedAt: 0, paidAt: Infinity }
+}
 
 export interface ShopSite {
   readonly site: Site
@@ -63,6 +72,8 @@ export class Deployment implements Load {
   readonly directory: string
   /** Writes off what a failover or a restore has lost. */
   amend = (facts: Facts): Facts => facts
+  /** The orders that may have been billed before `deployPaymentReminders`. */
+  #earlyOrders: readonly string[] = []
   #current: ShopSite
   readonly #sites: Site[]
 
@@ -74,7 +85,7 @@ export class Deployment implements Load {
     first.site.load = this
   }
 
-  /** Starts the nodes, by default those of this checkout, and the services. */
+  /** Starts the nodes, by default those of this checkout, and the services. With another program, these have no payment reminders yet. */
   static async open(databaseUrl: string, program?: NodeProgram): Promise<Deployment> {
     const { listenerOf, registryUrl } = await registryListeners()
     const site = await openSite((id) => [`schema.registry.listener=${listenerOf(id)}`], program)
@@ -87,8 +98,11 @@ export class Deployment implements Load {
       copyFileSync(site.file(ADMIN_CONFIG), adminConfig)
       const options = { directory, sources, adminConfig, registryUrl, databaseUrl }
       const shop = await Shop.open({ ...options, ordersPerSecond: ORDERS_PER_SECOND })
+      const deployment = new Deployment(shop, directory, { site, registryUrl })
+      for (const [service, line] of program === undefined ? [] : Object.entries(SCHEDULING))
+        deployment.edit(`src/services/${service}.ts`, line, `// ${line}`)
       shop.start()
-      return new Deployment(shop, directory, { site, registryUrl })
+      return deployment
     } catch (error) {
       await site.close()
       rmSync(directory, { recursive: true })
@@ -145,7 +159,22 @@ export class Deployment implements Load {
   }
 
   verdict(): Promise<Verdict> {
-    return this.shop.verdict({ timeoutMs: TIMEOUT_MS, amend: this.amend })
+    const early = this.#earlyOrders.map(latePayment)
+    const amend = (facts: Facts): Facts => {
+      const amended = this.amend(facts)
+      return { ...amended, payments: [...amended.payments, ...early] }
+    }
+    return this.shop.verdict({ timeoutMs: TIMEOUT_MS, amend })
+  }
+
+  /** Adds the payment reminders to a shop that was opened on a release, once all its nodes are upgraded. */
+  async deployPaymentReminders(): Promise<void> {
+    for (const service of ['emails', 'billing'] as const) {
+      this.edit(`src/services/${service}.ts`, `// ${SCHEDULING[service]}`, SCHEDULING[service])
+      await this.restart(service)
+    }
+    this.#earlyOrders = this.shop.ledger.orders().map(({ id }) => id)
+    await this.more()
   }
 
   /** How often each service has failed, so that its supervisor had to restart it. */

@@ -6,7 +6,7 @@ import { APPLICATIONS, TOPICS } from '../../../../examples/shop/src/layout.ts'
 import { query } from '../../../../examples/shop/src/run/database.ts'
 import type { Facts } from '../../../../examples/shop/src/verdict/judge.ts'
 import type { Site } from '../manual/site.ts'
-import { type Deployment, until } from './deployment.ts'
+import { type Deployment, latePayment, until } from './deployment.ts'
 import type { ShopEvent } from './event.ts'
 import {
   copyTopics,
@@ -21,13 +21,16 @@ import {
 
 const ORDER_ID = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/
 
+const REMINDERS = 'payment-reminders'
+
 /** By topic, the offsets of its partitions from which the promotion says that records are missing. */
 type Ends = ReadonlyMap<string, readonly number[]>
 
 interface Stored {
   readonly partition: number
   readonly offset: number
-  /** Its bytes, as Latin-1. */
+  /** The bytes of both, as Latin-1. */
+  readonly key: string
   readonly value: string
 }
 
@@ -52,7 +55,7 @@ export const FAILOVER: ShopEvent = {
     await Promise.all(first.running().map((node) => node.kill('SIGKILL')))
 
     deployment.switchTo(second)
-    deployment.amend = await writeOff(deployment)
+    deployment.amend = await writeOff(deployment, ends)
     await prepareQueue(second.site, '--to-earliest')
     await recomputeRevenue(deployment)
     for (const { user } of APPLICATIONS) pointTo(deployment, user, second)
@@ -92,16 +95,24 @@ async function checkEnds(first: Site, second: Site, ends: Ends): Promise<void> {
   })
   for (const { name } of topics) {
     const written = await read(first, name, { committedOnly: false })
-    const kept = written.filter(({ partition, offset }) => offset < (ends.get(name)?.[partition] ?? 0))
-    expect(await read(second, name, { committedOnly: false }), `the copy of ${name}`).toEqual(kept)
+    const kept = below(written, ends.get(name))
+    const copy = await read(second, name, { committedOnly: false })
+    // The scheduler has been delivering since the promotion.
+    expect(name === REMINDERS ? below(copy, ends.get(name)) : copy, `the copy of ${name}`).toEqual(kept)
     if (name === 'orders') expect(kept.length, 'the orders that were not lost').toBeLessThan(written.length)
   }
 }
 
+function below(records: readonly Stored[], ends: readonly number[] = []): Stored[] {
+  return records.filter(({ partition, offset }) => offset < (ends[partition] ?? 0))
+}
+
 async function read({ client }: Site, topic: string, options = { committedOnly: true }): Promise<Stored[]> {
   const records: Stored[] = []
-  for await (const { partition, offset, value } of client.consumer({ assign: [{ topic }], until: 'end', ...options }))
-    records.push({ partition, offset, value: Buffer.from(value ?? []).toString('latin1') })
+  const text = (bytes: Uint8Array | null): string => Buffer.from(bytes ?? []).toString('latin1')
+  const consumer = client.consumer({ assign: [{ topic }], until: 'end', ...options })
+  for await (const { partition, offset, key, value } of consumer)
+    records.push({ partition, offset, key: text(key), value: text(value) })
   return records.toSorted((a, b) => a.partition - b.partition || a.offset - b.offset)
 }
 
@@ -109,7 +120,8 @@ async function read({ client }: Site, topic: string, options = { committedOnly: 
  * Derives from the promoted copies what must become of each order of the ledger, before any service runs there. An order is lost unless the copy has it.
  * It keeps the invoice and the e-mail job that were copied, and gets another of each if billing's copied offset makes it read the order again.
  */
-async function writeOff({ shop, site }: Deployment): Promise<(facts: Facts) => Facts> {
+async function writeOff(deployment: Deployment, ends: Ends): Promise<(facts: Facts) => Facts> {
+  const { shop, site } = deployment
   const idOf = ({ value }: Stored): string => ORDER_ID.exec(value)?.[0] ?? ''
   const idsIn = async (topic: string): Promise<Set<string>> => new Set((await read(site, topic)).map(idOf))
   const [orders, invoiced, queued] = await Promise.all([read(site, 'orders'), idsIn('invoices'), idsIn('emails')])
@@ -124,15 +136,45 @@ async function writeOff({ shop, site }: Deployment): Promise<(facts: Facts) => F
   const lostInvoices = billedOnce.filter(({ id }) => !invoiced.has(id)).map(({ id, cents }) => ({ orderId: id, cents }))
   const lostJobs = billedOnce.map(({ id }) => id).filter((id) => !queued.has(id))
   const surplus = [...invoiced].filter((id) => lost.has(id) || reread.has(id))
+  const amendReminders = await writeOffReminders(deployment, ends, { copied, reread, lost })
   return (facts) => {
     // `delete` is true once for each order, so that any further invoice is still judged.
     const pending = new Set(surplus)
     return {
-      ...facts,
+      ...amendReminders(facts),
       orders: facts.orders.filter(({ id }) => !lost.has(id)),
       invoices: [...facts.invoices.filter(({ orderId }) => !pending.delete(orderId)), ...lostInvoices],
       emailsSent: [...facts.emailsSent.filter((id) => !lost.has(id)), ...lostJobs],
     }
+  }
+}
+
+/**
+ * An order can get a payment reminder from the copy of the topic, from that of its schedule, and from being billed again. With none of these its reminder
+ * is lost, and with several it may be repeated. A payment did not stop a reminder that is still waiting in the copy.
+ */
+async function writeOffReminders(
+  { shop, site }: Deployment,
+  ends: Ends,
+  { copied, reread, lost }: Record<'copied' | 'reread' | 'lost', ReadonlySet<string>>,
+): Promise<(facts: Facts) => Facts> {
+  const copyOf = async (topic: string): Promise<Stored[]> => below(await read(site, topic), ends.get(topic))
+  const schedule = new Map((await copyOf(`__scheduled.${REMINDERS}`)).map(({ key, value }) => [key, value]))
+  expect(schedule.size, 'the copied schedule').toBeGreaterThan(0)
+  const waiting = new Set([...schedule].flatMap(([id, value]) => (value === '' ? [] : id)))
+  const delivered = new Set((await copyOf(REMINDERS)).map(({ key }) => key))
+  const chances = (id: string): number => [delivered, waiting, reread].filter((ids) => ids.has(id)).length
+  const missing = [...copied].filter((id) => chances(id) === 0).map(latePayment)
+  const paymentsBefore = shop.ledger.payments().length
+  return (facts) => {
+    const payments = facts.payments.map((one, at) =>
+      at < paymentsBefore && waiting.has(one.orderId) ? latePayment(one.orderId) : one,
+    )
+    const byOrder = Map.groupBy(facts.paymentReminders, ({ orderId }) => orderId)
+    const paymentReminders = [...byOrder].flatMap(([id, all]) =>
+      lost.has(id) ? [] : all.filter((_, at) => at === 0 || at >= chances(id)),
+    )
+    return { ...facts, payments: [...payments, ...missing], paymentReminders }
   }
 }
 

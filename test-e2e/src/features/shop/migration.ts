@@ -46,6 +46,8 @@ export const MIGRATION: ShopEvent = {
 
 async function cutOver(deployment: Deployment, second: ShopSite): Promise<void> {
   const { shop, site: first } = deployment
+  // This early, so that overdue reminders are waiting at the promotion.
+  await first.run('from-kafka', 'millrace topic alter orders --config', { orders: 'payment-reminders' })
   for (const [service, group] of Object.entries(CONSUMERS) as [keyof typeof CONSUMERS, string][]) {
     await shop.stop(service)
     await untilStatus(second.site, `the group ${group} to be ready`, ({ groups }) =>

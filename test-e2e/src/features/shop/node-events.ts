@@ -67,10 +67,12 @@ export const UPGRADE: ShopEvent = {
   name: 'upgrade',
   exclusive: ['node'],
   beginsOnRelease: true,
-  run: async ({ site }) => {
+  run: async (deployment) => {
+    const { site } = deployment
     expect(site.node(1).program).not.toBe(MILLRACE)
     await site.restartInTurn(MILLRACE)
     for (const { program } of site.running()) expect(program).toBe(MILLRACE)
+    await deployment.deployPaymentReminders()
   },
 }
 

@@ -8,7 +8,7 @@ import { readRevenue } from '../../../../examples/shop/src/verdict/facts.ts'
 import type { Facts, RevenueRow } from '../../../../examples/shop/src/verdict/judge.ts'
 import type { LedgerOrder } from '../../../../examples/shop/src/verdict/ledger.ts'
 import type { Site } from '../manual/site.ts'
-import { type Deployment, until } from './deployment.ts'
+import { type Deployment, latePayment, until } from './deployment.ts'
 import type { ShopEvent } from './event.ts'
 
 const NODES = [1, 2, 3]
@@ -19,6 +19,8 @@ interface Loss {
   readonly revenue: readonly RevenueRow[]
   /** The IDs of the orders that were acknowledged after the restore point. */
   readonly lost: ReadonlySet<string>
+  /** The range of the ledger's payments whose cancellations may be missing from the restore point. */
+  readonly payments: { readonly from: number; readonly to: number }
 }
 
 function clusterLost(name: string, services: 'running' | 'killed'): ShopEvent {
@@ -29,7 +31,7 @@ function clusterLost(name: string, services: 'running' | 'killed'): ShopEvent {
     run: async (deployment, others) => {
       const { shop, site } = deployment
       await others
-      const saved = await takePoint(deployment)
+      const { saved, savedPayments } = await takePoint(deployment)
       // The state of streams, the replication slot and the table of reports move beyond the point.
       await deployment.ready()
       await shop.sendBack()
@@ -38,7 +40,8 @@ function clusterLost(name: string, services: 'running' | 'killed'): ShopEvent {
       await startEmptyNodes(site)
       const [orders, revenue] = [shop.ledger.orders(), await readRevenue(shop.databaseUrl)]
 
-      const loss = { orders, revenue, lost: lostOrders(orders, await restore(site)) }
+      const lost = lostOrders(orders, await restore(site))
+      const loss = { orders, revenue, lost, payments: { from: savedPayments, to: shop.ledger.payments().length } }
       const lostTooEarly = [...saved].filter((id) => loss.lost.has(id))
       expect(lostTooEarly, 'lost orders from before the point').toEqual([])
       expect(loss.lost.size, 'the orders after the point').toBeGreaterThan(0)
@@ -56,16 +59,17 @@ export const RESTORE_EVENTS = [
   clusterLost('cluster-and-services-lost', 'killed'),
 ]
 
-/** The point has dead letters that were sent back, and the timers of the last orders. Returns the orders that it must have. */
-async function takePoint({ shop, site }: Deployment): Promise<ReadonlySet<string>> {
+/** The point has dead letters that were sent back, and the timers and scheduled reminders of the last orders. Returns what it must have. */
+async function takePoint({ shop, site }: Deployment): Promise<{ saved: ReadonlySet<string>; savedPayments: number }> {
   // The cluster may have been upgraded by an earlier event, and a later point could leave nothing to lose.
   const changes = { 'log.backup.enable': 'true', 'backup.interval.ms': '3600000' }
   await site.client.admin.configs.alter([{ type: 'broker', changes }])
   await until('a dead letter to send back', async () => (await shop.sendBack()) > 0)
   const saved = new Set(shop.ledger.acknowledgements().map(({ orderId }) => orderId))
+  const savedPayments = shop.ledger.payments().length
   await site.run('backups', 'millrace backup now')
   expect(await site.run('backups', 'millrace backup verify')).toContain('is intact')
-  return saved
+  return { saved, savedPayments }
 }
 
 async function startEmptyNodes(site: Site): Promise<void> {
@@ -106,7 +110,7 @@ function isOutnumbered(orders: readonly LedgerOrder[], { revenue, lost }: Loss):
   return revenue.every((row) => hasEnded(row) || ordersIn(row, kept).length > row.orders)
 }
 
-/** Removes the lost orders, and their effects outside the cluster. Nothing that the topics have is excused. */
+/** Removes the lost orders, and their effects outside the cluster. Nothing that the topics have is excused, except a reminder whose cancellation was lost. */
 function writeOff(facts: Facts, loss: Loss): Facts {
   const invoiced = new Set(facts.invoices.map(({ orderId }) => orderId))
   const unanswered = new Set(facts.orders.filter((order) => order.acknowledgement === null).map(({ id }) => id))
@@ -121,5 +125,7 @@ function writeOff(facts: Facts, loss: Loss): Facts {
     const billed = ordersIn(row, orders).filter(({ id }) => invoiced.has(id))
     return billed.map(({ cents }) => ({ ...row, orders: 1, cents }))
   })
-  return { ...facts, orders, revenue, emailsSent: facts.emailsSent.filter((id) => !goneIds.has(id)) }
+  const { from, to } = loss.payments
+  const payments = facts.payments.map((one, at) => (at >= from && at < to ? latePayment(one.orderId) : one))
+  return { ...facts, orders, revenue, payments, emailsSent: facts.emailsSent.filter((id) => !goneIds.has(id)) }
 }

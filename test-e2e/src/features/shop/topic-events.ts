@@ -15,6 +15,7 @@ const WRITERS: Readonly<Record<string, Service>> = {
   revenue: 'revenue',
   reminders: 'revenue',
   invoices: 'billing',
+  'payment-reminders': 'billing',
   emails: 'billing',
   'emails.dead': 'emails',
 }
