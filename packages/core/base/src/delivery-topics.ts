@@ -56,10 +56,11 @@ export function scheduleTopicConfigs(maxMessageBytes: number): Record<string, st
   return {
     'cleanup.policy': 'compact',
     'message.timestamp.type': 'CreateTime',
-    // A scheduler that starts reads the whole log, so delivered records and their tombstones should leave it soon.
+    // A scheduler that starts reads the whole log, so delivered records should leave it soon.
     'segment.bytes': String(Math.min(Math.max(64 << 20, 2 * maxMessageBytes), 2 ** 31 - 1)),
     'segment.ms': '3600000',
-    'delete.retention.ms': '3600000',
+    // A mirror or a scheduler that is cut off for longer misses tombstones.
+    'delete.retention.ms': '86400000',
     'max.message.bytes': String(Math.min(Math.max(1 << 20, maxMessageBytes) + OVERHEAD_BYTES, 2 ** 31 - 1)),
   }
 }

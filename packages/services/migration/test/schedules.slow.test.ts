@@ -143,7 +143,31 @@ test('another topic with the name of a copy gets no schedule, and waiting retrie
   await untilCopied(source, target)
   expect((await cutOver(source, target)).problems).toEqual([expect.stringContaining('has waiting records, but')])
   await source.advance('2h')
-  expect(await cutOver(source, target)).toMatchObject({ problems: [], promoted: ['emails'] })
+  await source.records('__retry.mailer', { count: 1 })
+  expect((await cutOver(source, target)).problems).toEqual([
+    expect.stringMatching(/^__retry.mailer has waiting records/),
+  ])
+  const consumer = source.client.consumer({ group: 'mailer', topics: ['emails'] })
+  await consumer.run({ retry: { delays: ['1h'] } }, () => void consumer.close())
+  await expect.poll(() => cutOver(source, target), POLL).toMatchObject({ problems: [], promoted: ['emails'] })
+})
+
+test('a retry that has moved with a prefix is handled as a record of the copy', async () => {
+  await using source = await smallCluster({ topics: { emails: {} } })
+  await using target = await besides(source)
+  await failJob(source)
+  await startMove(source.client, target.client, { topics: ['emails'], prefix: 'eu.' })
+  await untilCopied(source, target)
+  await source.client.admin.alterTopicConfigs('__retry.mailer', { 'scheduler.enable': 'false' })
+  await expect.poll(async () => (await cutOver(source, target)).problems, POLL).toEqual([])
+  await target.advance('2h')
+  const consumer = target.client.consumer({ group: 'mailer', topics: ['eu.emails'] })
+  const calls: string[] = []
+  await consumer.run({ retry: { delays: ['1h'] } }, ({ topic }, { attempt }) => {
+    calls.push(`${topic} ${attempt}`)
+    void consumer.close()
+  })
+  expect(calls).toEqual(['eu.emails 2'])
 })
 
 test('on Apache Kafka, the group of millrace scheduler shows whether the source delivers', async () => {

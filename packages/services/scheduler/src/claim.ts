@@ -8,16 +8,16 @@ export class ConflictError extends Error {
 }
 
 /**
- * How long a claim waits for its reader to catch up: longer than the default timeout of a transaction that blocks the reader. A claim that gave up sooner
- * would start again behind the next transaction, and overlapping ones would block it forever.
+ * How long a claim waits for its reader to catch up, which earlier transactions block. A claim that gave up soon would start again behind the next one,
+ * and overlapping ones would block it forever. Its own timeout is the default of clients, which every `transaction.max.timeout.ms` allows.
  */
-export const CATCH_UP_MS = 75_000
+export const CATCH_UP_MS = 50_000
 
 /** The options of a producer for claims. The records of a claim must form one batch. */
 export const CLAIM_PRODUCER = {
   lingerMs: 0,
   batchBytes: 512 << 10,
-  transactionTimeoutMs: CATCH_UP_MS + 15_000,
+  transactionTimeoutMs: CATCH_UP_MS + 10_000,
   deliveryTimeoutMs: 10_000,
   injectTraceContext: false,
 } as const

@@ -71,9 +71,9 @@ export async function findUncopied(
     const taken = [parentTopic(counterpart) ?? counterpart, counterpart].find(isLocal)
     if (taken === undefined)
       problems.push(`${name} is new at the source, and gets its copy within a minute: run this again then`)
-    else if (scheduleTarget(name) !== null && (await hasWaitingRecords(source, name)))
+    else if (await hasPendingRecords(source, name))
       problems.push(
-        `${name} has waiting records, but cannot be copied, because ${taken} is another topic here: delete that, or wait until they are delivered`,
+        `${name} has waiting records, but cannot be copied, because ${taken} is another topic here: delete that, or wait until they are handled`,
       )
   }
   return problems
@@ -112,12 +112,11 @@ export async function failbackAdvice(
   const problems: string[] = []
   for (const { name } of await relatedPairs(target, new Map(promoted.map((one) => [one.name, [one.source]])))) {
     const topic = scheduleTarget(name)
-    if (topic === null) continue
-    if (copies.has(name) && (incomplete.has(name) || incomplete.has(topic)))
+    if (topic !== null && copies.has(name) && (incomplete.has(name) || incomplete.has(topic)))
       problems.push(
         `${topic} and its schedule are not both complete at the source: keep its scheduler stopped, or it may repeat what was delivered or cancelled here`,
       )
-    if (!copies.has(name) && (await hasWaitingRecords(target, name)))
+    if (!copies.has(name) && (await hasPendingRecords(target, name)))
       problems.push(`${name} is not a copy, so its waiting records stay here: schedule them again at the source`)
   }
   return problems
@@ -139,6 +138,21 @@ function stopAtSource(topic: string, state: 'nodes' | 'process'): string {
   if (state === 'process')
     return 'Stop millrace scheduler at the source. Afterwards, it may run there for other topics.'
   return `Run at the source: ${schedulerCommand(topic, 'false')}`
+}
+
+/** Whether a schedule has waiting records, or a retry topic has records that its group has not handled. */
+async function hasPendingRecords(client: Client, topic: string): Promise<boolean> {
+  if (scheduleTarget(topic) !== null) return hasWaitingRecords(client, topic)
+  const { admin } = client
+  const group = (await admin.groups.list()).find(({ groupId }) => retryTopic(groupId) === topic)
+  if (group === undefined) return false
+  const offsets = await (group.type === 'share' ? admin.shareGroups : admin.groups).offsets(group.groupId)
+  const assign = (await admin.describeTopic(topic)).partitions.map(({ partition }) => {
+    const offset = offsets.find((one) => one.topic === topic && one.partition === partition)?.offset ?? 0
+    return { topic, partition, from: { offset: Math.max(0, offset) } }
+  })
+  for await (const _ of client.consumer({ assign, until: 'end', onOutOfRange: 'earliest' })) return true
+  return false
 }
 
 async function hasWaitingRecords(client: Client, schedule: string): Promise<boolean> {

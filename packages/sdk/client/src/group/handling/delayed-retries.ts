@@ -6,8 +6,8 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import { ConnectionPool } from '../../cluster/connection-pool.ts'
 import { KafkaError } from '../../errors.ts'
 import { Producer } from '../../producer/producer.ts'
-import type { Duration } from '../../records/record.ts'
-import { type Retried, retryHeaders, retryTopic } from '../../records/retried.ts'
+import type { ConsumedRecord, Duration } from '../../records/record.ts'
+import { readRetried, type Retried, retryHeaders, retryTopic } from '../../records/retried.ts'
 import { withRetries } from '../../retry.ts'
 import { rethrowNeeding } from '../../security/authorization-error.ts'
 import { isSubscribed } from '../membership/subscribed-topics.ts'
@@ -66,6 +66,16 @@ export class DelayedRetries {
     if (cluster.cachedTopic(topic) === null) await this.createTopic()
     await cluster.topic(scheduleTopic(topic), signal).catch(rethrowNeeding('write'))
     return (this.subscription = [...topics, topic])
+  }
+
+  /** The original of a record. A migration may have given its topic a prefix since it failed. */
+  restore(raw: ConsumedRecord): Retried {
+    const retried = readRetried(raw)
+    const { record, failures } = retried
+    if (failures === 0 || isSubscribed(record.topic, this.subscription)) return retried
+    const names = this.subscription.filter((topic) => typeof topic === 'string')
+    const [copy, other] = names.filter((name) => name !== this.topic && name.endsWith(record.topic))
+    return copy === undefined || other !== undefined ? retried : { record: { ...record, topic: copy }, failures }
   }
 
   /** Throws for a retry that another subscription of the group has scheduled, because this handler does not expect records of that topic. */
