@@ -29,16 +29,14 @@ describe.each(['consumer', 'queue'] as const)('retry.delays of a %s', (kind) => 
       retryTopic: retryTopic(group),
     })
     await using client = createClient(login.connection)
-    await cluster.client
-      .producer()
-      .sendAll(
-        ['"failing"', '"final"', '"healthy"'].map((value) => ({
-          topic,
-          key: 'k',
-          value,
-          headers: { 'millrace-deliver-at': '1' },
-        })),
-      )
+    await cluster.client.producer().sendAll(
+      ['"failing"', '"final"', '"healthy"'].map((value) => ({
+        topic,
+        key: 'k',
+        value,
+        headers: { 'millrace-deliver-at': '1' },
+      })),
+    )
     const calls: string[] = []
     const handler = (record: ConsumedRecord<Uint8Array, string>, { attempt }: HandlerContext) => {
       calls.push(
