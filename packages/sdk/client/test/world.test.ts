@@ -23,7 +23,7 @@ function hurriedWorld(): ClientWorld {
     ...PROCESS,
     now: () => PROCESS.now() + aheadMs,
     after: (ms, run) => {
-      if (ms < LINGER_MS / 2 || ms > 2 * LINGER_MS) return PROCESS.after(ms, run)
+      if (ms < LINGER_MS / 2 || ms > 1.5 * LINGER_MS) return PROCESS.after(ms, run)
       return PROCESS.after(1, () => {
         aheadMs += ms
         run()

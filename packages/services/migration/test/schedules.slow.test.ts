@@ -118,17 +118,17 @@ test('retry topics move with their groups, once these have stopped', async () =>
   await using source = await smallCluster({ topics: { emails: {}, '__retry.other': {} } })
   await using target = await besides(source)
   await failJob(source)
-  const { created } = await startMove(source.client, target.client, { topics: ['emails'], prefix: 'eu.' })
-  expect(created).toEqual([...RETRIES, 'eu.emails'])
+  const { created } = await startMove(source.client, target.client, { topics: ['emails'] })
+  expect(created).toEqual([...RETRIES, 'emails'])
   await untilCopied(source, target)
   await enable(source, 'false', '__retry.mailer')
   const consumer = source.client.consumer({ group: 'mailer', topics: ['emails'] })
   const running = consumer.run(() => {})
   await expect.poll(() => source.client.admin.groups.list(), POLL).toMatchObject([{ state: 'Stable' }])
-  expect((await cutOver(source, target, 'eu.emails')).problems).toEqual([expect.stringContaining('still has members')])
+  expect((await cutOver(source, target, 'emails')).problems).toEqual([expect.stringContaining('still has members')])
   await consumer.close()
   await running
-  expect(await cutOver(source, target, 'eu.emails')).toMatchObject({ problems: [], promoted: created })
+  expect(await cutOver(source, target, 'emails')).toMatchObject({ problems: [], promoted: created })
 })
 
 test('another topic with the name of a copy gets no schedule, and waiting retries block the promotion', async () => {
@@ -152,22 +152,20 @@ test('another topic with the name of a copy gets no schedule, and waiting retrie
   await expect.poll(() => cutOver(source, target), POLL).toMatchObject({ problems: [], promoted: ['emails'] })
 })
 
-test('a retry that has moved with a prefix is handled as a record of the copy', async () => {
+test('a promotion with a prefix waits until the retries are handled', async () => {
   await using source = await smallCluster({ topics: { emails: {} } })
   await using target = await besides(source)
   await failJob(source)
-  await startMove(source.client, target.client, { topics: ['emails'], prefix: 'eu.' })
+  const { created } = await startMove(source.client, target.client, { topics: ['emails'], prefix: 'eu.' })
+  expect(created).toEqual([...RETRIES, 'eu.emails'])
   await untilCopied(source, target)
-  await source.client.admin.alterTopicConfigs('__retry.mailer', { 'scheduler.enable': 'false' })
-  await expect.poll(async () => (await cutOver(source, target)).problems, POLL).toEqual([])
-  await target.advance('2h')
-  const consumer = target.client.consumer({ group: 'mailer', topics: ['eu.emails'] })
-  const calls: string[] = []
-  await consumer.run({ retry: { delays: ['1h'] } }, ({ topic }, { attempt }) => {
-    calls.push(`${topic} ${attempt}`)
-    void consumer.close()
-  })
-  expect(calls).toEqual(['eu.emails 2'])
+  const refusal = expect.stringContaining('cannot move with a prefix')
+  expect((await cutOver(source, target)).problems).toContainEqual(refusal)
+  await source.advance('2h')
+  expect((await cutOver(source, target)).problems).toContainEqual(refusal)
+  const consumer = source.client.consumer({ group: 'mailer', topics: ['emails'] })
+  await consumer.run({ retry: { delays: ['1h'] } }, () => void consumer.close())
+  await expect.poll(() => cutOver(source, target), POLL).toMatchObject({ problems: [], promoted: created })
 })
 
 test('on Apache Kafka, the group of millrace scheduler shows whether the source delivers', async () => {

@@ -1,4 +1,4 @@
-import type { Data, ProducerRecord, Transaction } from '@millrace/client'
+import type { ProducerRecord, Transaction } from '@millrace/client'
 import type { WaitingRecord } from './payloads.ts'
 import type { ScheduleLog } from './schedule-log.ts'
 
@@ -25,7 +25,7 @@ export const CLAIM_PRODUCER = {
 /** A waiting record, and the record with its ID that takes its position: a tombstone, or a new version. */
 export interface Replacement {
   readonly waiting: WaitingRecord
-  readonly by: Omit<ProducerRecord<Data, Data>, 'topic' | 'partition' | 'key'>
+  readonly by: Omit<ProducerRecord, 'topic' | 'partition' | 'key'>
 }
 
 /**

@@ -1,11 +1,11 @@
-import { ErrorCode, undeliverableTopic } from '@millrace/base'
+import { ErrorCode } from '@millrace/base'
 import { type Client, KafkaError, type Producer, SendAllError, type Transaction } from '@millrace/client'
 import { CATCH_UP_MS, claim, CLAIM_PRODUCER, ConflictError } from './claim.ts'
 import type { SchedulerClock } from './clock.ts'
 import { Payloads, type WaitingRecord } from './payloads.ts'
 import { route, type Routed } from './routing.ts'
 import type { ScheduleLog } from './schedule-log.ts'
-import { deadLetterTopic, describeTarget, ensureTopic, type Target } from './topics.ts'
+import { describeTarget, ensureDeadLetterTopic, type Target } from './topics.ts'
 
 export interface DispatcherDeps {
   readonly client: Client
@@ -101,12 +101,7 @@ export class Dispatcher {
       return { waiting, ...route(waiting, context, waiting.offset === rejected?.offset ? rejected.message : null) }
     })
     const outgoing = beforeOutage(routed, target)
-    const { client } = this.deps
-    if (
-      outgoing.some(({ isDeadLetter }) => isDeadLetter) &&
-      client.cachedMetadata(undeliverableTopic(log.target)) === null
-    )
-      await ensureTopic(client, deadLetterTopic(log.target, log.metadata))
+    if (outgoing.some(({ isDeadLetter }) => isDeadLetter)) await ensureDeadLetterTopic(this.deps.client, log.target)
     return outgoing
   }
 

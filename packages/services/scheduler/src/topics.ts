@@ -1,5 +1,5 @@
 // What the scheduler asks and changes about topics.
-import { ErrorCode, undeliverableTopic } from '@millrace/base'
+import { ErrorCode, scheduleTopic, undeliverableTopic } from '@millrace/base'
 import { type Client, KafkaError, type NewTopic, type TopicMetadata } from '@millrace/client'
 import type { TargetLimits } from './routing.ts'
 
@@ -41,14 +41,16 @@ export async function ensureTopic({ admin }: Client, topic: NewTopic): Promise<v
     await unlessCode(ErrorCode.TOPIC_ALREADY_EXISTS, admin.createTopic(topic))
 }
 
-/** The dead letter topic of a target, with as many replicas as its schedule topic. */
-export function deadLetterTopic(target: string, schedule: TopicMetadata): NewTopic {
-  return {
+/** Creates the dead letter topic of a target, with as many replicas as its schedule topic has now. It uses no cached metadata, because an operator may delete the topic. */
+export async function ensureDeadLetterTopic(client: Client, target: string): Promise<void> {
+  const schedule = await client.admin.describeTopic(scheduleTopic(target))
+  await ensureTopic(client, {
     name: undeliverableTopic(target),
     partitions: 1,
     replicationFactor: schedule.partitions[0]?.replicas.length ?? 1,
     configs: { 'cleanup.policy': 'delete', 'max.message.bytes': String(DEAD_LETTER_BYTES) },
-  }
+  })
+  await client.metadata(undeliverableTopic(target), { refresh: true })
 }
 
 async function unlessCode<T>(code: ErrorCode, request: Promise<T>): Promise<T | null> {

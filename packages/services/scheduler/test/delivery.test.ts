@@ -113,7 +113,8 @@ test('a record that its target rejects becomes a dead letter that can be sent ba
   await change({ 'cleanup.policy': 'compact', 'max.message.bytes': '2000' })
   await cluster.advance('1m')
   expect((await cluster.records(topic, { count: 2 })).map(({ key }) => key)).toEqual(['compressible', 'small'])
-  const dead = await Array.fromAsync(cluster.client.deadLetters.read(`__undeliverable.${topic}`))
+  const dead = []
+  for await (const letter of cluster.client.deadLetters.read(`__undeliverable.${topic}`)) dead.push(letter)
   expect(dead.map(({ origin, message }) => [origin, message])).toEqual([
     [topic, 'the topic is compacted, and the record has no key'],
     [topic, 'the record is larger than max.message.bytes (2000)'],

@@ -67,7 +67,8 @@ describe.each(['consumer', 'queue'] as const)('retry.delays of a %s', (kind) => 
     await workUntil(() => cluster.records(deadLetter, { count: 2 }))
 
     expect(calls.slice(3)).toEqual([call('failing', 0, 2), call('failing', 0, 3)])
-    const dead = await Array.fromAsync(cluster.client.deadLetters.read(deadLetter))
+    const dead = []
+    for await (const letter of cluster.client.deadLetters.read(deadLetter)) dead.push(letter)
     expect(
       dead.map(({ origin, originOffset, attempts, headers }) => [origin, originOffset, attempts, headers.length]),
     ).toEqual([
@@ -90,7 +91,7 @@ describe.each(['consumer', 'queue'] as const)('retry.delays of a %s', (kind) => 
 })
 
 test('a retry of a topic that the group no longer reads becomes a dead letter', async () => {
-  await cluster.client.admin.createTopics(['mails', 'refunds', 'shop-dead'].map((name) => ({ name })))
+  await cluster.client.admin.createTopics(['mails', 'voicemails', 'shop-dead'].map((name) => ({ name })))
   await cluster.send('mails', [{ value: 'mail' }])
   const options = { retry, deadLetter: 'shop-dead' }
   const seen: string[] = []
@@ -99,7 +100,7 @@ test('a retry of a topic that the group no longer reads becomes a dead letter', 
   await expect.poll(() => seen, WAIT).toHaveLength(1)
   await Promise.all([first.close(), running])
   await cluster.advance('10m')
-  await using second = cluster.client.consumer({ group: 'shop', topics: [/ref.*/] })
+  await using second = cluster.client.consumer({ group: 'shop', topics: ['voicemails'] })
   void second.run(options, ({ topic }) => void seen.push(topic))
   expect(await cluster.records('shop-dead', { count: 1 })).toMatchObject([{ value: 'mail' }])
   expect(seen).toEqual(['mails'])

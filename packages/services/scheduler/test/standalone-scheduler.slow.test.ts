@@ -42,7 +42,9 @@ test('two instances share the topics of a prefix, and one takes over when the ot
   await using second = start(['shared-*'])
   await create('shared-2')
   const both = [DELIVERING, 'standing by']
-  await expect.poll(() => [first, second].map(({ states }) => Object.values(states).toSorted())).toEqual([both, both])
+  await expect
+    .poll(() => [first, second].map(({ states }) => Object.values(states).map(String).toSorted()))
+    .toEqual([both, both])
   for (const topic of ['shared-1', 'shared-2']) await send(topic, 'before')
   for (const topic of ['shared-1', 'shared-2']) expect(await values(topic, 1)).toEqual(['before'])
   await first.close()

@@ -59,9 +59,10 @@ export async function measureLateness(
   system.onDelivery = (value) => {
     const [own, number = ''] = value.split(' ')
     if (own !== label) return
-    if (!Number.isNaN(lateness[Number(number)])) return void duplicates++
-    lateness[Number(number)] = Date.now() - dueMs(Number(number))
-    received++
+    if (Number.isNaN(lateness[Number(number)])) {
+      lateness[Number(number)] = Date.now() - dueMs(Number(number))
+      received++
+    } else duplicates++
   }
   const pending = [sleep(DELAY_MS + 1000 * warmUpSeconds).then(during)]
   for (let sent = 0; sent < total; await sleep(TICK_MS)) {

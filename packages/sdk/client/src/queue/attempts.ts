@@ -4,7 +4,7 @@ import { DelayedRetries } from '../group/handling/delayed-retries.ts'
 import { type RecordHandler, RETRY_DEFAULTS } from '../group/handling/options.ts'
 import { observedHandler, type RunDeps } from '../group/handling/run-handler.ts'
 import { withDefaults } from '../options.ts'
-import type { Retried } from '../records/retried.ts'
+import { readRetried, type Retried } from '../records/retried.ts'
 import { backoff } from '../retry.ts'
 import { findAuthorizationError, isAccessError } from '../security/authorization-error.ts'
 import { describeThrown } from '../thrown.ts'
@@ -109,7 +109,7 @@ export class Attempts<K, V> {
   }
 
   private retried({ record, attempt }: Job): Retried {
-    return this.retries?.restore(record) ?? { record, failures: attempt - 1 }
+    return this.retries === null ? { record, failures: attempt - 1 } : readRetried(record)
   }
 
   /** A record is a suspect at the last two deliveries that reach the handler, but never at its first. */

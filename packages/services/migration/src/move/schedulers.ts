@@ -24,7 +24,7 @@ export async function checkSourceSchedulers(
   source: Client,
   topics: readonly MovedTopic[],
 ): Promise<{ readonly problems: readonly string[]; readonly note: string | null }> {
-  const problems = [...(await findRetryingGroups(source, topics))]
+  const problems = [...(await findRetryingGroups(source, topics)), ...(await findRenamedRetries(source, topics))]
   const unknown: string[] = []
   for (const { source: schedule } of topics) {
     const topic = scheduleTarget(schedule)
@@ -48,6 +48,18 @@ async function findRetryingGroups({ admin }: Client, topics: readonly MovedTopic
   return (await admin.groups.list())
     .filter((group) => names.has(retryTopic(group.groupId)) && hasMembers(group))
     .map(({ groupId }) => `group ${groupId} has delayed retries, and still has members at the source: stop them`)
+}
+
+/** A retry has the name of its topic at the source, so its group would not recognize it as a record of a copy with a prefix. */
+async function findRenamedRetries(source: Client, topics: readonly MovedTopic[]): Promise<readonly string[]> {
+  if (topics.every((topic) => topic.name === topic.source)) return []
+  const problems: string[] = []
+  for (const { source: name } of topics)
+    if (isRetryTopic(scheduleTarget(name) ?? name) && (await hasPendingRecords(source, name)))
+      problems.push(
+        `${name} has waiting retries, which cannot move with a prefix: let its group handle them at the source`,
+      )
+  return problems
 }
 
 /** Reports the related topics of the source that a promotion of these copies would leave behind. */

@@ -6,8 +6,8 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import { ConnectionPool } from '../../cluster/connection-pool.ts'
 import { KafkaError } from '../../errors.ts'
 import { Producer } from '../../producer/producer.ts'
-import type { ConsumedRecord, Duration } from '../../records/record.ts'
-import { readRetried, type Retried, retryHeaders, retryTopic } from '../../records/retried.ts'
+import type { Duration } from '../../records/record.ts'
+import { type Retried, retryHeaders, retryTopic } from '../../records/retried.ts'
 import { withRetries } from '../../retry.ts'
 import { rethrowNeeding } from '../../security/authorization-error.ts'
 import { isSubscribed } from '../membership/subscribed-topics.ts'
@@ -68,16 +68,6 @@ export class DelayedRetries {
     return (this.subscription = [...topics, topic])
   }
 
-  /** The original of a record. A migration may have given its topic a prefix since it failed. */
-  restore(raw: ConsumedRecord): Retried {
-    const retried = readRetried(raw)
-    const { record, failures } = retried
-    if (failures === 0 || isSubscribed(record.topic, this.subscription)) return retried
-    const names = this.subscription.filter((topic) => typeof topic === 'string')
-    const [copy, other] = names.filter((name) => name !== this.topic && name.endsWith(record.topic))
-    return copy === undefined || other !== undefined ? retried : { record: { ...record, topic: copy }, failures }
-  }
-
   /** Throws for a retry that another subscription of the group has scheduled, because this handler does not expect records of that topic. */
   checkOrigin({ record: { topic }, failures }: Retried): void {
     if (failures === 0 || isSubscribed(topic, this.subscription)) return
@@ -96,6 +86,8 @@ export class DelayedRetries {
       await this.producer.send({ topic: this.topic, key, value, headers, deliverAfter })
       return true
     } catch (error) {
+      // An operator has deleted the retry topic. The next attempt finds a new one.
+      if (error instanceof KafkaError && error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) await this.createTopic()
       if (!(error instanceof KafkaError && TOO_LARGE.has(error.code))) throw error
       const { cluster, group } = this.deps
       const name = `topic ${record.topic} partition ${record.partition} offset ${record.offset}`

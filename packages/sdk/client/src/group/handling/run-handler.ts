@@ -6,7 +6,7 @@ import { withDefaults } from '../../options.ts'
 import type { RecordDecoder } from '../../records/decoder.ts'
 import { DecodingError } from '../../records/formats.ts'
 import type { ConsumedRecord } from '../../records/record.ts'
-import type { Retried } from '../../records/retried.ts'
+import { readRetried, type Retried } from '../../records/retried.ts'
 import { backoff } from '../../retry.ts'
 import { isAccessError } from '../../security/authorization-error.ts'
 import { HANDLED } from '../../telemetry/telemetry.ts'
@@ -66,7 +66,7 @@ export async function runHandler<K, V>(
   const handle = async (task: Task): Promise<void> => {
     const { cursor, entry } = task
     const raw = entry.records[0] as ConsumedRecord
-    const retried = retries?.restore(raw) ?? { record: raw, failures: entry.failures }
+    const retried = retries === null ? { record: raw, failures: entry.failures } : readRetried(raw)
     let dueMs: number | null = null
     try {
       try {

@@ -179,7 +179,8 @@ class VersionPlanner {
     const { at, type, schema, references, unchecked } = spec
     const { comparer, subjects, levels, equivalents } = this.#state
     const stored = subjects.get(subject) ?? []
-    const { compatibility: level = levels.get(subject) as CompatibilityLevel, versions } = this.#declared(subject)
+    const { compatibility, versions } = this.#declared(subject)
+    const level = compatibility ?? (levels.get(subject) as CompatibilityLevel)
     const isLast = index === versions.length - 1
     const previous = index === 0 ? undefined : this.plan(subject, index - 1)
     const wanted: Version = {

@@ -66,7 +66,7 @@ export class ScheduleLedger {
     const serial = text(headers.find(({ key }) => key === SERIAL_HEADER)?.value ?? null)
     const change = this.changes[Number(serial ?? Number.NaN)]
     assertInvariant(isScheduled(change), 'delivered-intact', () => `no program has scheduled a record ${serial}`)
-    return change as Scheduled
+    return change
   }
 
   /** A broker has appended a record to the target or its dead letter topic. Whether its transaction commits does not matter. */

@@ -104,7 +104,9 @@ export class ScheduleOperator {
 
   private async moveLeader(): Promise<void> {
     const { admin } = this.client
-    const [{ replicas = [], leader = -1 } = {}] = (await admin.describeTopic(SCHEDULE_TOPIC)).partitions
+    const [partition] = (await admin.describeTopic(SCHEDULE_TOPIC)).partitions
+    if (partition === undefined) return
+    const { replicas, leader } = partition
     const next = replicas.indexOf(leader) + 1
     await admin.reassign(SCHEDULE_TOPIC, [
       { partition: 0, replicas: [...replicas.slice(next), ...replicas.slice(0, next)] },
