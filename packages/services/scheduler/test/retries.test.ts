@@ -106,6 +106,19 @@ test('a retry of a topic that the group no longer reads becomes a dead letter', 
   expect(seen).toEqual(['mails'])
 })
 
+test('a DecodingError of a retry names the offset at which the group is stuck', async () => {
+  await cluster.client.admin.createTopic({ name: 'formats' })
+  await cluster.send('formats', [{ value: '1' }, { value: 'not JSON' }])
+  const options = { group: 'formats', topics: ['formats'] }
+  const first = cluster.client.consumer(options)
+  const running = first.run({ retry }, ({ offset }) => (offset === 1 ? Promise.reject(new Error('down')) : undefined))
+  await cluster.caughtUp('formats')
+  await Promise.all([first.close(), running])
+  await cluster.advance('10m')
+  const stopped = cluster.client.consumer({ ...options, value: json() }).run({ retry }, () => undefined)
+  await expect(stopped).rejects.toThrow('topic __retry.formats partition 0 offset 0: the value cannot be decoded')
+})
+
 test('no pattern of another group matches retries or scheduled records', async () => {
   await cluster.client.admin.createTopics([
     { name: 'watched' },

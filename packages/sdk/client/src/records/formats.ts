@@ -72,6 +72,7 @@ export class DecodingError extends Error {
   readonly fix =
     'Read the record without a format to see its bytes, or set `onUndecodable` to handle such records separately.'
   readonly record: ConsumedRecord
+  readonly part: 'key' | 'value'
 
   constructor(record: ConsumedRecord, part: 'key' | 'value', cause: unknown) {
     const { topic, partition, offset } = record
@@ -80,5 +81,6 @@ export class DecodingError extends Error {
       { cause },
     )
     this.record = record
+    this.part = part
   }
 }

@@ -57,6 +57,9 @@ export async function runHandler<K, V>(
     if (retries !== null && !isFinal(error) && (await retries.schedule(retried))) return null
     if (retries === null && failures + 1 < attempts && !isFinal(error))
       return world.now() + backoff({ world, backoffMs, backoffMaxMs }, failures)
+    // The group is stuck in its retry topic, not at the original record.
+    if (deadLetters === null && isUndecodable && record !== entry.records[0])
+      throw new DecodingError(entry.records[0] as ConsumedRecord, error.part, error.cause)
     if (deadLetters === null) throw error
     // The failure may be caused by the shutdown. The record is redelivered at the next start.
     if (signal.aborted) return 0
