@@ -180,7 +180,7 @@ class VersionPlanner {
     const { comparer, subjects, levels, equivalents } = this.#state
     const stored = subjects.get(subject) ?? []
     const { compatibility, versions } = this.#declared(subject)
-    const level = compatibility ?? (levels.get(subject) as CompatibilityLevel)
+    const level = (compatibility ?? levels.get(subject)) as CompatibilityLevel
     const isLast = index === versions.length - 1
     const previous = index === 0 ? undefined : this.plan(subject, index - 1)
     const wanted: Version = {
