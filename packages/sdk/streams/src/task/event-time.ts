@@ -6,6 +6,8 @@ import type { RecordHeader } from '@millrace/client'
 const DAY_MS = 86_400_000
 /** How long an idle input may hold back the others for a pending result, beyond its known delay. A timer can be a month away. */
 const MAX_HOLD_MS = 2 * 3_600_000
+/** Within this time, a task restarts and knows the upstream tasks of added partitions. */
+const DISCOVERY_MS = 60_000
 
 /** A reading of the clock. */
 export interface Clock {
@@ -164,6 +166,8 @@ interface Writer {
   readonly next: number
   /** Whether this is known only from before the start. */
   readonly isRestored: boolean
+  /** When it stops holding back the watermark. Infinity for a task of this version. */
+  readonly expiresAt: number
 }
 
 /** Identifies a task among the writers of a topic. The number of its sub-topology, which comes first, can change in a new version. */
@@ -182,6 +186,7 @@ export class RepartitionWatermark implements Watermark {
   /** A task that was idle before the start may have records by now. It counts as active until this time, `idleMs` after the backlog was read. */
   idleAt = Infinity
   private awaitsWriters = true
+  private awaitsMarker = false
   private readonly idleMs: number
   private readonly writers = new Map<string, Writer>()
 
@@ -194,21 +199,35 @@ export class RepartitionWatermark implements Watermark {
     const unknown: ChannelTime = [null, stored.has('') ? now : null]
     for (const task of tasks) {
       const [time, idleFrom, next = Infinity] = stored.get(writerId(task)) ?? unknown
-      this.writers.set(writerId(task), { task, time: restoredTime(time, now), idleFrom, next, isRestored: true })
+      const writer = { task, time: restoredTime(time, now), idleFrom, next, isRestored: true, expiresAt: Infinity }
+      this.writers.set(writerId(task), writer)
     }
   }
 
-  /** The task of an added partition joins with its first marker. */
+  /** A commit can arrive in parts, and only the marker at its end says whether the writer is still idle. */
+  record(): void {
+    this.awaitsMarker = true
+    this.isIdle = false
+    this.clock = -Infinity
+  }
+
+  /** An unknown task joins with its first marker, but expires: it belongs to an added partition, or to an earlier version and never reports again. */
   marker({ from: task, time: reported, isIdle, next = Infinity, aheadMs = 0 }: Marker, now: number): void {
-    const time = Math.max(reported ?? -Infinity, this.writers.get(writerId(task))?.time ?? -Infinity)
+    const last = this.writers.get(writerId(task))
+    const time = Math.max(reported ?? -Infinity, last?.time ?? -Infinity)
     // A version with a longer delay reports less than the one before.
     const idleFrom = isIdle ? now - aheadMs + (reported === null ? 0 : time - reported) : null
-    this.writers.set(writerId(task), { task, time, idleFrom, next, isRestored: false })
+    const expiresAt = last?.expiresAt === Infinity ? Infinity : now + this.idleMs + DISCOVERY_MS
+    this.writers.set(writerId(task), { task, time, idleFrom, next, isRestored: false, expiresAt })
+    this.awaitsMarker = false
   }
 
   update({ now, realTime }: Clock, { hasUnread }: { readonly hasUnread: boolean }): void {
     if (!hasUnread) this.idleAt = Math.min(this.idleAt, now + this.idleMs)
     if (!hasUnread && now >= this.idleAt) this.awaitsWriters = false
+    if (!hasUnread)
+      for (const [id, { expiresAt, idleFrom, next }] of this.writers)
+        if (now >= expiresAt && (idleFrom === null || next < Infinity)) this.writers.delete(id)
     const all = minimum(
       Array.from(this.writers.values(), ({ time, idleFrom, next, isRestored }) => {
         const isIdle = idleFrom !== null && !(isRestored && this.awaitsWriters)
@@ -217,7 +236,7 @@ export class RepartitionWatermark implements Watermark {
       }),
     )
     this.time = Math.max(this.time, all.time)
-    this.isIdle = all.isIdle && !hasUnread
+    this.isIdle = all.isIdle && !hasUnread && !this.awaitsMarker
     this.clock = this.isIdle ? all.clock : -Infinity
     this.next = all.next
   }

@@ -76,7 +76,10 @@ export class Source {
     let row: Row | null = null
     if (watermark instanceof RepartitionWatermark) {
       const marker = findMarker(record)
-      if (marker === null) return readRow(node, record, now)
+      if (marker === null) {
+        watermark.record()
+        return readRow(node, record, now)
+      }
       const { from, time, isIdle } = marker
       watermark.marker(isPlausible(time ?? 0, clock.realTime) ? marker : { from, time: null, isIdle }, now)
     } else {

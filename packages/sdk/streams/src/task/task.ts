@@ -54,7 +54,7 @@ export class Task {
   private readonly watermarks: ReadonlyMap<string, StepWatermark>
   /** Whether there was an earlier run that has committed something. */
   private readonly hasRun: boolean
-  /** The last marker sent to each topic. */
+  /** The last marker sent to each topic. It is empty after a record, because downstream tasks then wait for another marker. */
   private readonly markers = new Map<string, string>()
   private readonly changes: Changes
   /** By table with a TTL. */
@@ -233,7 +233,11 @@ export class Task {
     for (const node of options.subTopology.nodes.toReversed())
       if (node.kind === 'step') receivers.set(node.name, errors.guard(node.name, this.step(node, receivers, options)))
       else if (node.kind === 'sink') {
-        const to = { send: host.send.bind(host), limits: () => this.limits(node.topic), now: () => this.wallClock }
+        const send: TaskHost['send'] = (record) => {
+          if (node.role !== 'topic') this.markers.set(node.topic, '')
+          host.send(record)
+        }
+        const to = { send, limits: () => this.limits(node.topic), now: () => this.wallClock }
         receivers.set(node.name, errors.guard(node.name, sinkOperator(node, to, this.pendingWork(node.name))))
       }
     return receivers

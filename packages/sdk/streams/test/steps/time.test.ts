@@ -327,3 +327,27 @@ it('a busy input waits for the results that an idle one delays for hours', () =>
   driver.advance('6h')
   expect(counts(driver)).toEqual([1, 1])
 })
+
+it('counts a nightly batch behind keyBy', () => {
+  const app = streams('counting')
+  const input = app.stream('in', { value: json<number>() }).keyBy(() => 'all')
+  input.window({ tumbling: '1h' }).aggregate('counts', { n: count() }, { emit: 'onClose' }).to('out')
+  const driver = testDriver(app)
+  send(driver, 0)
+  driver.advance('1d')
+  for (const minutes of [61, 62, 63]) send(driver, minutes * MINUTE)
+  driver.advance('1d')
+  expect(counts(driver)).toEqual([1, 3])
+})
+
+it('the clock closes a window behind keyBy after a record that leaves its task idle', () => {
+  const app = streams('counting')
+  const input = app.stream('in', { value: json<number>() }).keyBy(() => 'all')
+  input.window({ tumbling: '1h' }).aggregate('counts', { n: count() }, { emit: 'onClose' }).to('out')
+  const driver = testDriver(app)
+  send(driver, 0)
+  driver.advance('1m')
+  send(driver, 365 * 24 * 60 * MINUTE)
+  driver.advance('1h')
+  expect(counts(driver)).toEqual([1])
+})

@@ -2,7 +2,7 @@ import { type ConsumedRecord, json } from '@millrace/client'
 import { type App, count, streams } from '@millrace/streams'
 import { expect, it } from 'vitest'
 import type { SubTopology } from '../../src/graph/topology.ts'
-import { markerHeaders } from '../../src/task/event-time.ts'
+import { type Marker, markerHeaders } from '../../src/task/event-time.ts'
 import type { StoreChange } from '../../src/task/store.ts'
 import type { TaskOptions } from '../../src/task/task-options.ts'
 import { Task } from '../../src/task/task.ts'
@@ -178,4 +178,43 @@ it.each(['inner', 'left'] as const)('asOf finds an earlier version of a table jo
   const after = start(app, {}, before.task.commit().changes)
   for (const { task } of [before, after]) task.process(record('orders', 7, { written: 21 }))
   expect([before.out, after.out]).toEqual([[[5, 0]], [[5, 0]]])
+})
+
+const REPARTITION = 'app-counts-repartition'
+
+function countingAll(): App {
+  const app = streams('app')
+  const all = app.stream('in', TIMED).keyBy(() => 'a')
+  all.window({ tumbling: '10m' }).aggregate('counts', { n: count() }, { emit: 'onClose' }).to('out')
+  return app
+}
+
+function marker(content: Marker): ConsumedRecord {
+  return { ...record(REPARTITION, 0), value: null, headers: markerHeaders(content) }
+}
+
+it.each([{ isIdle: false }, { isIdle: true, next: START + MINUTE }])(
+  'windows close after the last marker of a task that the new version does not have: %j',
+  (last) => {
+    const { task, out } = start(countingAll(), { writers: { [REPARTITION]: ['0_0'] } })
+    task.process(record(REPARTITION, 1))
+    task.process(marker({ from: '0_1', time: START, ...last }))
+    task.process(marker({ from: '0_0', time: NOW, isIdle: false }))
+    task.advance(NOW + 2 * MINUTE, [REPARTITION])
+    expect(out).toEqual([])
+    task.advance(NOW + 2 * MINUTE)
+    expect(out).toMatchObject([{ n: 1 }])
+  },
+)
+
+it('the clock closes no window while the first commit of a task that was idle arrives in parts', () => {
+  const { task, out } = start(countingAll(), { writers: { [REPARTITION]: ['0_0'] } })
+  task.process(marker({ from: '0_0', time: START, isIdle: true, aheadMs: 99 * MINUTE }))
+  for (const time of [1, 2]) {
+    task.advance(NOW, [REPARTITION])
+    task.process(record(REPARTITION, time))
+    task.advance(NOW)
+  }
+  task.process(marker({ from: '0_0', time: NOW, isIdle: false }))
+  expect(out).toMatchObject([{ n: 2 }])
 })
