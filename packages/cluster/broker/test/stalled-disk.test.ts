@@ -1,4 +1,4 @@
-import { ErrorCode, type IoError } from '@millrace/base'
+import { ErrorCode, IoError } from '@millrace/base'
 import { describe, expect, it, vi } from 'vitest'
 import { bigBatch } from './cluster.ts'
 import { VirtualCluster } from './virtual-cluster.ts'
@@ -115,6 +115,24 @@ describe('a broker whose disk hangs', () => {
     cluster.setPersistentFault(1, null)
     await cluster.pass(500)
     expect([await cluster.produce(1, 't'), await search()]).toEqual([NONE, NONE])
+  })
+
+  it('reports a read as abandoned also if the disk has failed meanwhile, so that its memory is not reused', async () => {
+    const cluster = await started('dying', [1])
+    cluster.moreLogDirs = [MORE]
+    await restart(cluster, 1)
+    const replica = cluster.named(1, 't')
+    const limits = { maxBytes: 1 << 20, currentLeaderEpoch: -1, isolation: 0 } as const
+    const errors: (string | undefined)[] = []
+    cluster.setPersistentFault(1, HANGS)
+    replica.read(0, limits, (error) => errors.push(error?.code))
+    vi.spyOn(replica.log, 'append').mockImplementation(() => {
+      throw new IoError('EIO', '/data', 'input/output error')
+    })
+    expect(await cluster.produce(1, 't')).toBe(KAFKA_STORAGE_ERROR)
+    expect(cluster.directories(1)).toMatchObject([{ state: 'offline' }, { state: 'online' }])
+    await cluster.until(() => errors.length > 0)
+    expect(errors).toEqual(['EAGAIN'])
   })
 
   it('fails the batches that wait for the disk, so that their requests hold no memory', async () => {

@@ -54,9 +54,12 @@ export class LogDirectory {
     return this.logs.stalled
   }
 
-  /** Wraps the callback of a call to this disk: it gets an error when the disk is stalled, and the late result is dropped. */
+  /**
+   * Wraps the callback of a call to this disk: it gets EAGAIN when the disk is stalled, and the late result is dropped. That code tells a reader
+   * that the disk may still write to its memory, so the error of an offline directory must not replace it.
+   */
   failOnStall<T>(done: Done<T>): Done<T> {
-    const giveUp = (): void => this.refuse(done)
+    const giveUp = (): void => this.refuse(done, this.stallError())
     if (this.stalled) giveUp()
     else this.waiting.add(giveUp)
     return (error, value) => {
@@ -65,9 +68,12 @@ export class LogDirectory {
   }
 
   /** Fails a call in a later turn, because the disk is stalled. */
-  refuse<T>(done: Done<T>): void {
-    const error = this.failure ?? new IoError('EAGAIN', this.path, 'the disk does not respond')
+  refuse<T>(done: Done<T>, error = this.failure ?? this.stallError()): void {
     this.timers.after(0, () => done(error, undefined as T))
+  }
+
+  private stallError(): IoError {
+    return new IoError('EAGAIN', this.path, 'the disk does not respond')
   }
 
   /** To be called when the disk has become stalled. */
