@@ -75,8 +75,8 @@ class LogCreation {
   /** Begin with the journal. Otherwise a replay could add records of an earlier log of the same partition. */
   record(next: () => void): void {
     const { topicId, partition, startOffset } = this.pending.request
-    const { journal } = this.deps
-    if (journal === null) next()
+    const { journal, stopped } = this.deps
+    if (journal === null || stopped !== null) next()
     else journal.addCreation(journalKey(topicId, partition), startOffset, this.keepingError(next))
   }
 

@@ -376,7 +376,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   private stopBackgroundWork(error: IoError): void {
     this.stopped ??= error
     this.scheduler.end(error)
-    this.journal?.end()
+    this.journal?.end(error)
     this.settled?.end(error)
     this.writeBuffer?.end()
     this.space.end()

@@ -90,7 +90,7 @@ export class Journal {
   private syncing = false
   /** The result of those syncs: the pending entries that they cover, and the bytes that these no longer have. */
   private synced: { readonly count: number; readonly bytes: number } | null = null
-  private writing = false
+  private writing: Group | null = null
   private ended = false
   /** The error of the current group during a shortage. */
   private shortage: IoError | null = null
@@ -159,7 +159,7 @@ export class Journal {
 
   /** The first group that is not on disk. */
   private get firstPending(): number {
-    return this.writing ? this.nextNumber - 1 : this.nextNumber
+    return this.writing?.number ?? this.nextNumber
   }
 
   /** Whether startup may replay this group although it finds the next one that is written. */
@@ -169,7 +169,7 @@ export class Journal {
 
   /** Whether everything is written. */
   get idle(): boolean {
-    return this.pending.length === 0 && !this.writing
+    return this.pending.length === 0 && this.writing === null
   }
 
   /** Writes everything that was added before this call. `done` gets an error after a shortage or a failure of the disk. */
@@ -219,16 +219,17 @@ export class Journal {
     inOrder([(ended) => this.flush(ended), (ended) => this.checkpoints.next(ended)], done)
   }
 
-  /** Stops writing. Queued entries fail, and so do calls of `flush`, in a later turn. */
-  end(): void {
+  /** Stops writing. Entries that are queued or being written fail with `why`. Calls of `flush` fail in a later turn. */
+  end(why = this.endedError()): void {
     this.ended = true
     this.timer?.cancel()
     this.eraseTimer?.cancel()
     this.backlog.end()
     this.checkpoints.end(this.endedError())
-    const abandoned = this.pending
+    const abandoned = [...(this.writing?.entries ?? []), ...this.pending]
+    this.writing = null
     this.pending = []
-    for (const { done } of abandoned) done?.(this.endedError())
+    for (const { done } of abandoned) done?.(why)
     if (this.waiting.length > 0) this.options.world.timers.after(0, () => this.completeFlushes(this.endedError()))
   }
 
@@ -253,18 +254,19 @@ export class Journal {
 
   /** Writes at the end of the turn, so that all appends of the turn are in one group. */
   private schedule(): void {
-    if (this.scheduled || this.syncing || this.writing || this.ended) return
+    if (this.scheduled || this.syncing || this.writing !== null || this.ended) return
     this.scheduled = true
     this.options.world.timers.endOfTurn(this.write)
   }
 
   private readonly write = (): void => {
     this.scheduled = false
-    if (this.syncing || this.writing || this.ended || this.pending.length === 0) return
+    if (this.syncing || this.writing !== null || this.ended || this.pending.length === 0) return
     const { synced } = this
     if (synced === null && this.startSyncs()) return
     this.synced = null
-    this.writeGroup(this.takeGroup(synced?.count ?? this.pending.length))
+    this.writing = this.takeGroup(synced?.count ?? this.pending.length)
+    this.writeGroup(this.writing)
     if (synced === null || synced.bytes === 0) return
     this.checkpoints.skipped(synced.bytes)
     // The syncs of the next group do not depend on this write, so they run beside it.
@@ -305,7 +307,6 @@ export class Journal {
   private takeGroup(max: number): Group {
     const { pending } = this
     const count = groupCount(pending, max)
-    this.writing = true
     const entries = count === pending.length ? pending : pending.slice(0, count)
     this.pending = count === pending.length ? [] : pending.slice(count)
     const head = { journalId: this.id, number: this.nextNumber++, firstNeeded: this.checkpoints.firstNeeded }
@@ -321,7 +322,7 @@ export class Journal {
     file.writeAt(at, [...group.parts, ZEROS.subarray(0, group.bytes - used + growth)], (error) => {
       // After any other error it is unknown what is on disk, and a retry could succeed without writing the data.
       if (error?.code === 'ENOSPC') return this.retryLater(group, error)
-      if (error !== null) return this.fail(group, error)
+      if (error !== null) return this.fail(error)
       this.options.space.wrote(Math.max(0, at + group.bytes + growth - size))
       this.finish(group)
     })
@@ -330,18 +331,17 @@ export class Journal {
   private rollFile(group: Group): void {
     this.files.roll((error) => {
       // Nothing was written, so every shortage is temporary.
-      if (error !== null) return isResourceShortage(error) ? this.retryLater(group, error) : this.fail(group, error)
+      if (error !== null) return isResourceShortage(error) ? this.retryLater(group, error) : this.fail(error)
       if (this.files.fullCount > 0) this.checkpoints.due()
       this.writeGroup(group)
     })
   }
 
   /** Takes the directory offline. */
-  private fail(group: Group, error: IoError): void {
+  private fail(error: IoError): void {
     if (this.ended) return
-    this.end()
     this.options.failed(error)
-    for (const { done } of group.entries) done?.(error)
+    this.end(error)
     this.completeFlushes(error)
   }
 
@@ -355,7 +355,7 @@ export class Journal {
   }
 
   private finish(group: Group): void {
-    this.writing = false
+    this.writing = null
     this.shortage = null
     if (this.ended) return
     this.groups++

@@ -2,7 +2,7 @@ import { overrideLimits } from '@millrace/base'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { DEFAULT_LOG_CONFIG, type LogConfig, type LogDirectoryOptions, type PartitionLog } from '../../src/index.ts'
 import { BatchList } from '../batch-list.ts'
-import { batchAt, createLog, offsetsOf, openDirectory, readAll } from '../log-fixture.ts'
+import { batchAt, createLog, offsetsOf, openDirectory, readAll, Reports, TOPIC_ID } from '../log-fixture.ts'
 import { SimWorld } from '../sim-world.ts'
 
 const FILE = '/data/topic-0/00000000000000000000.log'
@@ -197,5 +197,25 @@ describe('the sync of a large append', () => {
     world.disk.fault = (operation, path) => (operation === 'sync' && path === FILE ? 'EIO' : undefined)
     append(LARGE)
     expect([log.durableEnd, reports.error?.code]).toEqual([0, 'EIO'])
+  })
+
+  it('fails the creations in the write beside it, and those that wait for them, if it fails', () => {
+    using _ = overrideLimits({ parallelLogs: 1 })
+    const { world, directory, append } = settled()
+    const errors: (string | undefined)[] = []
+    const request = { topic: 'new', topicId: TOPIC_ID, config: DEFAULT_LOG_CONFIG, startOffset: 0 }
+    for (const partition of [1, 2])
+      directory.create({ ...request, partition, events: new Reports() }, (error) => errors.push(error?.code))
+    world.disk.hangs = (operation) => operation === 'sync'
+    append(LARGE)
+    append(LARGE)
+    let syncs = 0
+    world.disk.fault = (operation) => (operation === 'sync' && ++syncs === 2 ? 'EIO' : undefined)
+    world.disk.resume()
+    world.disk.hangs = (operation) => operation === 'write'
+    world.run(A_MOMENT_US)
+    world.disk.resume()
+    world.run(SECOND)
+    expect(errors).toEqual(['EIO', 'EIO'])
   })
 })
