@@ -119,6 +119,11 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     this.transactions = transactional === null ? null : this.createTransactions(transactional)
   }
 
+  /** @internal */
+  get transactionTimeoutMs(): number {
+    return this.settings.transactionTimeoutMs
+  }
+
   /**
    * Sends a record; resolves when it is acknowledged according to `acks`. While the buffer is full the call waits. Rejects
    * with `KafkaError` if the broker rejects the record, with `TimeoutError` after the delivery timeout, with `EncodingError`,

@@ -11,6 +11,7 @@ import type { ConsumedRecord } from '../../records/record.ts'
 import { backoff, orAborted } from '../../retry.ts'
 import { isAccessError } from '../../security/authorization-error.ts'
 import { type ClientWorld, sleep } from '../../world.ts'
+import { CallSizes } from './call-sizes.ts'
 import type { HandlerContext } from './options.ts'
 
 /** Handles records and sends others in the same transaction. */
@@ -33,8 +34,6 @@ export interface TransactionDeps<K, V> {
 const RETRY = { backoffMs: 50, backoffMaxMs: 1_000 }
 /** A transaction accepts further buffered batches for this long after its start. */
 const JOIN_MS = 100
-/** Under a backlog, batches are merged until a call of the handler has this many records or takes this long. */
-const MERGED = { records: 1_000, ms: 1_000 }
 /** After an abort, each batch gets its own transaction for this long, so that one that keeps failing does not abort the others. */
 const ISOLATION_MS = 10_000
 
@@ -46,8 +45,7 @@ export async function handleInTransactions<K, V, OutK, OutV>(
 ): Promise<void> {
   let failures = 0
   let failedAt = Number.NEGATIVE_INFINITY
-  // A handler that awaits its sends needs a round trip per call, however few records it gets. So calls grow while they cannot keep up.
-  let wanted = 1
+  const sizes = new CallSizes(producer.transactionTimeoutMs)
   // By partition, because batches of other partitions come between two attempts.
   const attempts = new WeakMap<OwnedPartition, Map<number, number>>()
   for await (const first of { [Symbol.asyncIterator]: () => loop.batches({ yieldsSkipped: true }) }) {
@@ -70,12 +68,14 @@ export async function handleInTransactions<K, V, OutK, OutV>(
         const { cursor } = loop.current as Task
         const attempt = begin(cursor.owner, records)
         // A handler that gives up after some attempts must not give up the neighbors of a failing batch.
-        const size = attempt === 1 ? wanted : 1
+        const size = attempt === 1 ? sizes.next(cursor.owner) : 1
+        let isMerged = false
         while (records.length < size) {
           const next = await loop.joinBatch(cursor)
           if (next === null) break
           begin(cursor.owner, next)
           records = records.concat(next)
+          isMerged = true
         }
         const calledMs = world.now()
         try {
@@ -86,11 +86,10 @@ export async function handleInTransactions<K, V, OutK, OutV>(
         }
         if (isIsolated || transaction.signal.aborted) return
         if (world.now() < untilMs) continue
-        const factor = world.now() - calledMs < MERGED.ms ? 2 : 0.5
-        wanted = Math.min(records.length * factor, MERGED.records)
+        sizes.adjust(cursor.owner, { records: records.length, durationMs: world.now() - calledMs, isMerged })
         return
       }
-      wanted = 1
+      sizes.reset()
     }
     try {
       await producer.transaction(handleAll, { signal: closed })
@@ -98,7 +97,7 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       failures = 0
     } catch (error) {
       failedAt = world.now()
-      wanted = 1
+      sizes.reset()
       if (isUndecided(error)) {
         await awaitOutcome(producer, error, { world, signal: closed })
         continue

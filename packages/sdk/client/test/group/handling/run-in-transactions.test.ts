@@ -97,6 +97,40 @@ describe('batches that wait', () => {
     expect(Math.max(...(await callsFor((records) => records * 300))) * 300).toBeLessThan(2_000)
   })
 
+  it('share a call when latency alone makes it take over a second', async () => {
+    expect((await callsFor((records) => 1_200 + records)).length).toBeLessThan(20)
+  })
+
+  it.each([
+    [1_200, 2],
+    [6_000, 1],
+  ])('have calls, at %i ms for each record, of at most %i', async (recordMs, size) => {
+    expect(Math.max(...(await callsFor((records) => records * recordMs)))).toBe(size)
+  })
+
+  it('share growing calls although quiet partitions have their turns between them', async () => {
+    await using cluster = await FakeCluster.with(TOPIC, 2)
+    cluster.write(TOPIC, 0, ...Array.from({ length: 40 }, (_, at) => String(at)))
+    ScriptedGroup.on(cluster)
+    const committed = coordinateTransactions(cluster)
+    let nowMs = 0
+    const client = cluster.client({}, { now: () => nowMs, wallMs: () => 0 })
+    const consumer = client.consumer({ ...MEMBER, sessionTimeoutMs: 600_000 })
+    const sizes: number[] = []
+    const running = consumer.runInTransactions(client.producer(PRODUCER), async (records) => {
+      nowMs += 150
+      if (records[0]?.partition === 1) return
+      sizes.push(records.length)
+      const { bytesRead } = client.metrics()
+      cluster.write(TOPIC, 1, 'quiet')
+      await expect.poll(() => client.metrics().bytesRead, { interval: 1 }).toBeGreaterThan(bytesRead)
+    })
+    await expect.poll(() => committed.flat()).toContain('0@40')
+    await consumer.close()
+    await running
+    expect(sizes.length).toBeLessThan(10)
+  })
+
   it('come again one by one after their shared call has failed', async () => {
     expect((await callsFor(() => 150, 3)).slice(0, 5)).toEqual([1, 2, 4, 1, 1])
   })
