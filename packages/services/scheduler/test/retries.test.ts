@@ -78,6 +78,25 @@ describe.each(['consumer', 'queue'] as const)('retry.delays of a %s', (kind) => 
     expect(await cluster.records(topic)).toHaveLength(3)
   })
 
+  test('does not decode a retry that prepareDecode has refused', async () => {
+    const [topic, group] = [`${kind}-refused`, `${kind}-refused`]
+    await cluster.client.admin.createTopics([{ name: topic }, { name: retryTopic(group) }])
+    const origin = Object.entries({ topic, partition: '0', offset: '7', timestamp: '1', failures: '1' })
+    const headers = Object.fromEntries(origin.map(([name, value]) => [`millrace-retry-${name}`, value]))
+    await cluster.client.producer().send({ topic: retryTopic(group), value: '1', headers })
+    const cause = new NonRetriableError('the schema was deleted')
+    const outcome = Promise.withResolvers<unknown>()
+    const options = {
+      group,
+      topics: [topic],
+      value: { ...json(), prepareDecode: () => Promise.reject(cause) },
+      onUndecodable: (_: unknown, error: Error) => outcome.resolve(error),
+    }
+    await using worker = kind === 'queue' ? cluster.client.queue(options) : cluster.client.consumer(options)
+    void worker.run({ retry }, () => outcome.resolve('handled'))
+    expect(await outcome.promise).toMatchObject({ cause, record: { topic, offset: 7 } })
+  })
+
   test("reads a retry that was delivered before the first worker, also with from: 'latest'", async () => {
     const [topic, group] = [`${kind}-late`, `${kind}-late`]
     await cluster.client.admin.createTopics([{ name: topic }, { name: retryTopic(group) }])

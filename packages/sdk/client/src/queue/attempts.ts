@@ -2,7 +2,7 @@ import { isFinal } from '../errors.ts'
 import { DeadLetterWriter, type HandlerFailure } from '../group/handling/dead-letters.ts'
 import { DelayedRetries } from '../group/handling/delayed-retries.ts'
 import { type RecordHandler, RETRY_DEFAULTS } from '../group/handling/options.ts'
-import { observedHandler, type RunDeps } from '../group/handling/run-handler.ts'
+import { observedHandler, type RawHandler, type RunDeps } from '../group/handling/run-handler.ts'
 import { withDefaults } from '../options.ts'
 import { readRetried, type Retried } from '../records/retried.ts'
 import { backoff } from '../retry.ts'
@@ -33,7 +33,7 @@ const MAX_WARNINGS = 100
 export class Attempts<K, V> {
   private readonly deps: AttemptDeps<K, V>
   private readonly retry: typeof RETRY_DEFAULTS
-  private readonly handler: RecordHandler
+  private readonly handler: RawHandler
   private readonly deadLetters: DeadLetterWriter | null
   private readonly retries: DelayedRetries | null
   private isFormatWaiting = false
@@ -71,7 +71,7 @@ export class Attempts<K, V> {
     for (let denials = 0; ; denials++)
       try {
         this.retries?.checkOrigin(retried)
-        await this.handler(retried.record, {
+        await this.handler(retried.record, job.record, {
           attempt: retried.failures + 1,
           get signal() {
             return job.signal

@@ -41,7 +41,7 @@ export class RecordDecoder<K, V> {
   /** The parts whose formats may have to load something. */
   private readonly loadingParts: readonly Part[]
   /** Records that a format rejected before it decoded them. */
-  private readonly refused = new WeakMap<ConsumedRecord, DecodingError>()
+  private readonly refused = new WeakMap<ConsumedRecord, { readonly part: Part; readonly cause: unknown }>()
 
   constructor(options: DecodingOptions<K, V>, retryPolicy: RetryPolicy) {
     this.options = options
@@ -63,17 +63,14 @@ export class RecordDecoder<K, V> {
     return first.done === true ? undefined : this.load(first.value, missing, timeoutMs)
   }
 
-  decode(record: ConsumedRecord): ConsumedRecord<K, V> | DecodingError {
+  /** `prepared` is the record that `prepare` got, if `record` is the original that was read from it. */
+  decode(record: ConsumedRecord, prepared = record): ConsumedRecord<K, V> | DecodingError {
     if (this.isPlain) return record as ConsumedRecord<K, V>
     const { key, value } = this.options
+    const refusal = this.refused.get(prepared)
+    if (refusal !== undefined) return new DecodingError(record, refusal.part, refusal.cause)
     try {
-      return (
-        this.refused.get(record) ?? {
-          ...record,
-          key: decodePart(record, 'key', key),
-          value: decodePart(record, 'value', value),
-        }
-      )
+      return { ...record, key: decodePart(record, 'key', key), value: decodePart(record, 'value', value) }
     } catch (error) {
       return error as DecodingError
     }
@@ -113,7 +110,7 @@ export class RecordDecoder<K, V> {
     try {
       return this.options[part]?.prepareDecode?.(bytes, formatContext(record, part))
     } catch (error) {
-      this.refused.set(record, new DecodingError(record, part, error))
+      this.refused.set(record, { part, cause: error })
       return undefined
     }
   }
@@ -138,7 +135,7 @@ export class RecordDecoder<K, V> {
         if (isAccessError(error)) return error as Error
         if (!isFinal(error)) throw retriable(error)
         // The record itself is the cause, for example because no schema has the id that it references.
-        this.refused.set(record, new DecodingError(record, part, error))
+        this.refused.set(record, { part, cause: error })
       }
       return null
     })

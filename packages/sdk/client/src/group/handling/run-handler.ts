@@ -74,7 +74,7 @@ export async function runHandler<K, V>(
     try {
       try {
         retries?.checkOrigin(retried)
-        await observed(retried.record, { attempt: retried.failures + 1, signal: cursor.owner.signal })
+        await observed(retried.record, raw, { attempt: retried.failures + 1, signal: cursor.owner.signal })
         counts.recordsHandled++
       } catch (error) {
         dueMs = await afterFailure(task, retried, error)
@@ -106,30 +106,36 @@ export async function runHandler<K, V>(
   }
 }
 
+/** `fetched` differs from `raw` for a delayed retry: it is the record in the retry topic. */
+export type RawHandler = (raw: ConsumedRecord, fetched: ConsumedRecord, context: HandlerContext) => unknown
+
 /** A handler of raw records: it decodes them for the application's handler, in a span if tracing is enabled, and reports each attempt. */
 export function observedHandler<K, V>(
   { cluster, group, decoder }: Pick<RunDeps<K, V>, 'cluster' | 'group' | 'decoder'>,
   handler: RecordHandler<K, V>,
-): RecordHandler {
+): RawHandler {
   const { world, tracing } = cluster.options
-  const handle: RecordHandler = (raw, context) => {
-    const record = decoder.decode(raw)
+  const handle: RawHandler = (raw, fetched, context) => {
+    const record = decoder.decode(raw, fetched)
     return record instanceof DecodingError ? decoder.undecodable(record) : handler(record, context)
   }
-  const traced: RecordHandler =
-    tracing === null ? handle : (raw, context) => tracing.process(group, raw, () => handle(raw, context))
-  const reported = async (raw: ConsumedRecord, context: HandlerContext): Promise<void> => {
+  const traced: RawHandler =
+    tracing === null
+      ? handle
+      : (raw, fetched, context) => tracing.process(group, raw, () => handle(raw, fetched, context))
+  const reported: RawHandler = async (raw, fetched, context) => {
     const start = world.now()
     const { topic, partition, offset } = raw
     const report = (error: unknown): void =>
       HANDLED.publish({ group, topic, partition, offset, durationMs: world.now() - start, error })
     try {
-      await traced(raw, context)
+      await traced(raw, fetched, context)
     } catch (error) {
       report(error)
       throw error
     }
     report(null)
   }
-  return (raw, context) => (HANDLED.hasSubscribers ? reported(raw, context) : traced(raw, context))
+  return (raw, fetched, context) =>
+    HANDLED.hasSubscribers ? reported(raw, fetched, context) : traced(raw, fetched, context)
 }
