@@ -3,7 +3,7 @@ import { ConnectionError, KafkaError } from '../errors.ts'
 import type { CustomSasl } from './custom-sasl.ts'
 import { type PasswordOptions, type TokenOptions, type SaslExchange, notAStringError } from './mechanism.ts'
 import { oauthbearer, tokenSubject } from './oauthbearer.ts'
-import { scram } from './scram.ts'
+import { cachedDerivation, type KeyDerivation, scram } from './scram.ts'
 
 /** How the client authenticates. PLAIN and OAUTHBEARER send their secret in the clear, so use them only with `tls`. */
 export type SaslOptions = PasswordOptions | TokenOptions
@@ -62,12 +62,13 @@ export function createAuthenticator(options: SaslOptions | CustomSasl): Authenti
   const { mechanism } = options
   if (mechanism !== 'OAUTHBEARER') {
     const { username } = options
+    const derive = cachedDerivation()
     return {
       mechanism,
       name: `as ${username} with ${mechanism}`,
       rejections,
       user: () => username,
-      begin: () => withPassword(options),
+      begin: () => withPassword(options, derive),
     }
   }
   let subject: string | null = null
@@ -85,9 +86,12 @@ export function createAuthenticator(options: SaslOptions | CustomSasl): Authenti
   }
 }
 
-async function* withPassword({ mechanism, username, password: given }: PasswordOptions): SaslExchange {
+async function* withPassword(
+  { mechanism, username, password: given }: PasswordOptions,
+  derive: KeyDerivation,
+): SaslExchange {
   const password = typeof given === 'function' ? await given() : given
   if (typeof password !== 'string') throw notAStringError('password')
   if (mechanism === 'PLAIN') yield Buffer.from(`\0${username}\0${password}`)
-  else yield* scram({ mechanism, username, password })
+  else yield* scram({ mechanism, username, password, derive })
 }

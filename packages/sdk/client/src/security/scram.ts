@@ -1,5 +1,5 @@
 import { createHash, createHmac, pbkdf2, randomBytes, timingSafeEqual } from 'node:crypto'
-import { promisify } from 'node:util'
+import { isDeepStrictEqual, promisify } from 'node:util'
 import type { SaslExchange } from './mechanism.ts'
 
 const DIGESTS = { 'SCRAM-SHA-256': 'sha256', 'SCRAM-SHA-512': 'sha512' } as const
@@ -7,17 +7,36 @@ const NONCE_BYTES = 24
 const MIN_ITERATIONS = 4_096
 /** Kafka allows 16,384. More than this would let a rogue broker keep the client busy. */
 const MAX_ITERATIONS = 1_000_000
-const derive = promisify(pbkdf2)
+const deriveAnew = promisify(pbkdf2)
+
+/** Computes the salted password. */
+export type KeyDerivation = (
+  password: string,
+  salt: Buffer,
+  iterations: number,
+  bytes: number,
+  digest: string,
+) => Promise<Buffer>
 
 export interface ScramOptions {
   readonly mechanism: keyof typeof DIGESTS
   readonly username: string
   readonly password: string
+  readonly derive?: KeyDerivation
+}
+
+/** Keeps the last result, as RFC 5802 allows. One is enough, because the brokers of a cluster share a user's salt. */
+export function cachedDerivation(): KeyDerivation {
+  let last: { readonly inputs: unknown; readonly salted: Promise<Buffer> } | null = null
+  return (...inputs) => {
+    if (last === null || !isDeepStrictEqual(last.inputs, inputs)) last = { inputs, salted: deriveAnew(...inputs) }
+    return last.salted
+  }
 }
 
 /** SCRAM of RFC 5802 without channel binding. The broker must prove, too, that it knows the password. */
 export async function* scram(
-  { mechanism, username, password }: ScramOptions,
+  { mechanism, username, password, derive = deriveAnew }: ScramOptions,
   nonce = randomBytes(NONCE_BYTES).toString('base64'),
 ): SaslExchange {
   const digest = DIGESTS[mechanism]

@@ -1,4 +1,6 @@
-import { expect, it } from 'vitest'
+import { createHook } from 'node:async_hooks'
+import { expect, it, onTestFinished } from 'vitest'
+import { createAuthenticator } from '../../src/security/sasl.ts'
 import { scram } from '../../src/security/scram.ts'
 
 const LOGIN = { mechanism: 'SCRAM-SHA-256', username: 'user', password: 'pencil' } as const
@@ -41,4 +43,24 @@ it.each([
 it('commas and equals signs in a name are escaped', async () => {
   const first = await scram({ ...LOGIN, username: 'a=b,c' }, NONCE).next()
   expect(text(first.value)).toBe(`n,,n=a=3Db=2Cc,r=${NONCE}`)
+})
+
+it('connections share one key derivation until the password, the salt or the iterations change', async () => {
+  let derivations = 0
+  const hook = createHook({ init: (_, type) => void (derivations += Number(type === 'PBKDF2REQUEST')) }).enable()
+  onTestFinished(() => void hook.disable())
+  let password = 'pencil'
+  const authenticator = createAuthenticator({ ...LOGIN, password: () => password })
+  const connect = async (parameters: string): Promise<number> => {
+    const exchange = authenticator.begin({ host: 'broker', port: 9092 })
+    const [, nonce] = text((await exchange.next()).value).split(',r=')
+    await exchange.next(Buffer.from(`r=${nonce}x,${parameters}`))
+    return derivations
+  }
+  await Promise.all([connect('s=AAAA,i=4096'), connect('s=AAAA,i=4096')])
+  expect(await connect('s=AAAA,i=4096')).toBe(1)
+  expect(await connect('s=BBBB,i=4096')).toBe(2)
+  expect(await connect('s=BBBB,i=4097')).toBe(3)
+  password = 'pen'
+  expect(await connect('s=BBBB,i=4097')).toBe(4)
 })
