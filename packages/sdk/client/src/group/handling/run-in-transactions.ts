@@ -58,6 +58,7 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       begun.push([owner, offset])
       return attempt
     }
+    let hasHandlerFailed = false
     const handleAll = async (transaction: Transaction<OutK, OutV>): Promise<void> => {
       const isIsolated = world.now() - failedAt <= ISOLATION_MS
       const untilMs = world.now() + JOIN_MS
@@ -70,17 +71,17 @@ export async function handleInTransactions<K, V, OutK, OutV>(
         // A handler that gives up after some attempts must not give up the neighbors of a failing batch.
         const size = attempt === 1 ? sizes.next(cursor.owner) : 1
         let isMerged = false
-        while (records.length < size) {
+        for (; records.length < size; isMerged = true) {
           const next = await loop.joinBatch(cursor)
           if (next === null) break
           begin(cursor.owner, next)
           records = records.concat(next)
-          isMerged = true
         }
         const calledMs = world.now()
         try {
           await handler(records, transaction, { attempt, signal: cursor.owner.signal })
         } catch (error) {
+          hasHandlerFailed = true
           if (!transaction.signal.aborted) keepSeek(cursor)
           throw error
         }
@@ -98,7 +99,8 @@ export async function handleInTransactions<K, V, OutK, OutV>(
     } catch (error) {
       failedAt = world.now()
       sizes.reset()
-      if (isUndecided(error)) {
+      // If the handler has thrown it, it is about another producer, whose records a second call could write twice.
+      if (isUndecided(error) && !hasHandlerFailed) {
         await awaitOutcome(producer, error, { world, signal: closed })
         continue
       }

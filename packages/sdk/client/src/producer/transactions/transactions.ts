@@ -192,6 +192,8 @@ export class Transactions<K, V> {
   /** Resolves with the error to report. An abort that could not be delivered is retried before the next transaction. */
   private async abort(transaction: OpenTransaction<K, V>, thrown: unknown): Promise<unknown> {
     const { id, discard, flush } = this.deps
+    // If nothing of this transaction has failed, an error about a stale epoch is that of another producer.
+    const wasIntact = transaction.isOpen
     transaction.fail(thrown as Error)
     discard(() => new MillraceError('REQUEST_REFUSED', 'the record was not sent, because its transaction was aborted'))
     await flush()
@@ -203,7 +205,7 @@ export class Transactions<K, V> {
     const cause = isConsequence(thrown) ? transaction.failure : thrown
     const errors = recordErrors(cause)
     if (!errors.every(isTransient)) return cause
-    if (errors.some((error) => NOT_OPEN_ERRORS.has(errorCode(error)))) return id.timedOut(cause)
+    if (errors.some((error) => NOT_OPEN_ERRORS.has(errorCode(error)))) return wasIntact ? cause : id.timedOut(cause)
     return isRetriable(cause) ? cause : Object.assign(cause as Error, { retriable: true })
   }
 }

@@ -3,7 +3,7 @@ import { EndTxnApi, ListOffsetsApi, OffsetCommitApi, ProduceApi, TxnOffsetCommit
 import type { TxnOffsetCommitRequest, TxnOffsetCommitResponse } from '@millrace/protocol'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
-import { text, TimeoutError } from '../../../src/index.ts'
+import { KafkaError, text, TimeoutError } from '../../../src/index.ts'
 import { refusing } from '../../fake-answers.ts'
 import { FakeCluster } from '../../fake-cluster.ts'
 import { ScriptedGroup } from '../scripted-group.ts'
@@ -360,4 +360,23 @@ it('stops asking for the outcome of a commit at the deadline of the close', asyn
   const outcome = await Promise.race([running, nextTurn('still running')])
   released.resolve('close')
   expect(outcome).toMatchObject({ maybeCommitted: true })
+})
+
+it.each([
+  ['may have committed', new TimeoutError('no answer'), { maybeCommitted: true, retriable: false }],
+  ['is fenced and may have committed', new KafkaError(ErrorCode.PRODUCER_FENCED, 'audit'), { maybeCommitted: true }],
+  ['is fenced', new KafkaError(ErrorCode.PRODUCER_FENCED, 'audit'), {}],
+])('stops when the handler fails because another producer %s', async (_, error, flags) => {
+  await using cluster = await FakeCluster.with(TOPIC)
+  cluster.write(TOPIC, 0, 'a')
+  ScriptedGroup.on(cluster)
+  const committed = coordinateTransactions(cluster)
+  const client = cluster.client()
+  const consumer = client.consumer(MEMBER)
+  const running = consumer.runInTransactions(client.producer(PRODUCER), (_records, _transaction, { attempt }) => {
+    if (attempt === 1) throw Object.assign(error, flags)
+    void consumer.close()
+  })
+  await expect(running).rejects.toBe(error)
+  expect(committed).toEqual([])
 })
