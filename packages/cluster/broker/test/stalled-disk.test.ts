@@ -1,4 +1,5 @@
 import { ErrorCode, IoError } from '@millrace/base'
+import type { PersistentFault } from '@millrace/sim-world'
 import { describe, expect, it, vi } from 'vitest'
 import { bigBatch } from './cluster.ts'
 import { VirtualCluster } from './virtual-cluster.ts'
@@ -20,6 +21,13 @@ async function restart(cluster: VirtualCluster, id: number): Promise<void> {
   await cluster.stop(id)
   cluster.start(id)
   await cluster.pass(2_000)
+}
+
+/** Makes a write of the journal in `/data` fail, by an append to `t`. Changes the fault in place, because a new one would release the calls that hang. */
+async function failJournal(cluster: VirtualCluster, hanging: PersistentFault): Promise<void> {
+  Object.assign(hanging, { affects: (path: string) => path.startsWith('/data/journal'), extraUs: 0, fails: 'append' })
+  expect(await cluster.produce(1, 't')).toBe(KAFKA_STORAGE_ERROR)
+  expect(cluster.directories(1)).toMatchObject([{ state: 'offline' }, { state: 'online' }])
 }
 
 describe('a broker whose disk hangs', () => {
@@ -133,6 +141,33 @@ describe('a broker whose disk hangs', () => {
     expect(cluster.directories(1)).toMatchObject([{ state: 'offline' }, { state: 'online' }])
     await cluster.until(() => errors.length > 0)
     expect(errors).toEqual(['EAGAIN'])
+  })
+
+  it('gives up a read that hangs also after a write of the journal has failed', async () => {
+    const cluster = await started('journal', [1])
+    cluster.moreLogDirs = [MORE]
+    await restart(cluster, 1)
+    const limits = { maxBytes: 1 << 20, currentLeaderEpoch: -1, isolation: 0 } as const
+    const errors: (string | undefined)[] = []
+    const fault = { ...HANGS }
+    cluster.setPersistentFault(1, fault)
+    cluster.named(1, 't').read(0, limits, (error) => errors.push(error?.code))
+    await failJournal(cluster, fault)
+    await cluster.until(() => errors.length > 0)
+    expect(errors).toEqual(['EAGAIN'])
+  })
+
+  it('stops although the write of a stamp hangs on a disk whose journal has failed', async () => {
+    const cluster = await started('stamp', [1])
+    cluster.moreLogDirs = [MORE]
+    await restart(cluster, 1)
+    expect(await cluster.produce(1, 't')).toBe(NONE)
+    const affects = vi.fn((path: string) => path.startsWith('/data/directory-stamp'))
+    const fault = { ...HANGS, affects }
+    cluster.setPersistentFault(1, fault)
+    expect(await cluster.until(() => affects.mock.results.some(({ value }) => value === true))).toBe(true)
+    await failJournal(cluster, fault)
+    await cluster.stop(1)
   })
 
   it('fails the batches that wait for the disk, so that their requests hold no memory', async () => {

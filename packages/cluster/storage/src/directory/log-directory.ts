@@ -330,11 +330,11 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     else done(null)
   }
 
+  /** The watchdog keeps running: a failed disk may also hang, and callers give up on their calls only when it is stalled. */
   fail(error: IoError): void {
     if (this.failed !== null) return
     this.failed = error
     this.stopBackgroundWork(error)
-    if (this.isInUse) this.watchdog?.end()
     for (const log of this.dirs.logs()) log.events.failed(error)
     // Fail the operations that are waiting for the disk.
     this.caughtUp()
@@ -345,13 +345,9 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     else this.watchdog.whenResponsive(work)
   }
 
-  private get isInUse(): boolean {
-    return this.opened && !this.closing
-  }
-
   /** Startup and shutdown time out on a stalled disk. A directory in use keeps waiting, because the disk may recover. */
   private onStallTimeout(error: IoError): void {
-    if (this.isInUse) return
+    if (this.opened && !this.closing) return
     this.watchdog?.abandon(error)
     this.fail(error)
   }
