@@ -44,6 +44,8 @@ export interface PlannedTopic extends TieredTopic {
   readonly replicationFactor: number
   readonly settings: Properties
   readonly partitions: readonly PlannedPartition[]
+  /** Partitions that are not restored, but have tiered objects: they were added after a point that is or was restored. */
+  readonly abandonedPartitions?: readonly number[]
 }
 
 /** What a restore will create. Making it changes nothing. */
@@ -139,10 +141,7 @@ async function findTopics(
     ...prefixes.filter(({ topicId }) => !recorded.some((ids) => ids.has(topicId))),
   ]
   const topicPartitions = await mapConcurrently(topics, async (topic) => {
-    const listed = stored.has(topic.topicId)
-      ? (await bucket.list({ prefix: topicPrefix(topic), delimited: true })).commonPrefixes
-      : []
-    const numbers = new Set(listed.flatMap((prefix) => parseObjectKey(prefix)?.partition ?? []))
+    const numbers = new Set(stored.has(topic.topicId) ? await listPartitions(bucket, topic) : [])
     const length = [...numbers].reduce(
       (count, number) => Math.max(count, number + 1),
       image.topics.get(topic.topicId)?.partitions.length ?? 0,
@@ -164,9 +163,22 @@ async function findTopics(
   })
   let from = 0
   return topics.map(({ topicId, topic }, at) => {
-    const partitions = adoptions.slice(from, (from += topicPartitions[at]?.length ?? 0))
-    return { topicId, topic: partitions.find((one) => one.topic !== null)?.topic ?? topic, partitions }
+    const found = adoptions.slice(from, (from += topicPartitions[at]?.length ?? 0))
+    // Only an earlier restore records a head for a partition that does not exist.
+    const exists = ({ head }: Adoption, partition: number): boolean =>
+      image.partition(topicId, partition) !== null ||
+      (head !== null && (head.manifest !== null || image.tierHead(topicId, partition) === null))
+    const partitions = found.slice(0, found.findLastIndex(exists) + 1)
+    const abandonedPartitions = [...found.keys()].slice(partitions.length)
+    const name = partitions.find((one) => one.topic !== null)?.topic ?? topic
+    return { topicId, topic: name, partitions, abandonedPartitions }
   })
+}
+
+/** The partitions of a topic that have tiered objects. */
+export async function listPartitions(bucket: Bucket, topic: TieredTopic): Promise<readonly number[]> {
+  const { commonPrefixes } = await bucket.list({ prefix: topicPrefix(topic), delimited: true })
+  return commonPrefixes.flatMap((prefix) => parseObjectKey(prefix)?.partition ?? [])
 }
 
 /** Chooses one topic for each name. The prefixes of the others stay, because nothing records their deletion. */

@@ -24,6 +24,7 @@ import {
 } from '@millrace/tiering'
 import {
   checkOneHistory,
+  listPartitions,
   lostDefaults,
   planFromSnapshot,
   type PlannedPartition,
@@ -167,7 +168,10 @@ async function planTopics(bucket: Bucket, planning: Planning): Promise<readonly 
     notes.push(
       `The point does not cover ${pluralize(excluded.length, 'topic')} (backup.enable): ${excluded.slice(0, 20).join(', ')}. Such topics keep only their records in tiered storage.`,
     )
-  return topics
+  return mapConcurrently(topics, async (topic) => {
+    const uploaded = planning.uploadedTopics.has(topic.topicId) ? await listPartitions(bucket, topic) : []
+    return { ...topic, abandonedPartitions: uploaded.filter((partition) => partition >= topic.partitions.length) }
+  })
 }
 
 /** Each owner of the bucket has its own range of leader epochs and head versions, so none is used twice, whichever point is restored. */

@@ -8,6 +8,7 @@ import {
   holdsRecord,
   logStartRecord,
   type MetadataRecord,
+  NO_TIER_HEAD,
   type RestoredTopic,
   type RestoreStep,
 } from '@millrace/metadata'
@@ -63,7 +64,7 @@ export function* topicSteps(plan: RestorePlan): Iterable<readonly RestoredTopic[
 }
 
 function restoredTopic(
-  { topic: name, topicId, replicationFactor, settings, partitions }: PlannedTopic,
+  { topic: name, topicId, replicationFactor, settings, partitions, abandonedPartitions = [] }: PlannedTopic,
   { snapshot: { image: lost }, laterOwners }: RestorePlan,
 ): RestoredTopic {
   const leaderEpoch =
@@ -79,5 +80,9 @@ function restoredTopic(
     if (unlisted.segments > 0) holds.push({ belowEpoch: leaderEpoch, aboveVersion: unlisted.version })
     if (holds.length > 0) records.push(holdsRecord(topicId, partition, holds))
   }
+  // If such a partition is added again, its versions must be above those in its prefix. Otherwise sweeps remove what later points need, and
+  // another restore adopts the abandoned records. The leader epoch is a number in this owner's range.
+  for (const partition of abandonedPartitions)
+    records.push({ name: 'tierHead', value: { ...NO_TIER_HEAD, topicId, partition, version: leaderEpoch } })
   return { topicId, name, partitions: partitions.length, replicationFactor, leaderEpoch, records }
 }
