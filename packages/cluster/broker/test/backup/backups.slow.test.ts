@@ -144,6 +144,17 @@ it('names a partition without a leader, and goes on when its topic opts out', as
   expect(await site.take()).toMatchObject({ partitions: 1, uncoveredTopics: 1 })
 })
 
+it.each(['refused', 'hangs'] as const)('waits for a lease that has lapsed in an outage: %s', async (fault) => {
+  const site = await Site.with({}, { replicas: [1, 2] })
+  const { cluster } = site
+  cluster.bucket.outage(fault, 85_000_000)
+  await cluster.write(1)
+  await cluster.pass(65_000)
+  expect(cluster.broker(1).tiering?.ownership.state).toBe('unconfirmed')
+  await site.take()
+  expect(await site.values()).toBe('ab')
+})
+
 it('covers the untiered topics of an upgraded cluster only when its operator says so', async () => {
   const site = await Site.with(TIERED)
   const { cluster } = site
