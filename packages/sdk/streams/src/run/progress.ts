@@ -78,6 +78,8 @@ export function committedState(
 
 /** The sources of a topic are numbered, so their names change when a new version adds or removes one. Such a source gets the lowest watermark of the topic. */
 function timesOfSources({ sources }: SubTopology, committed: NewOffset): (readonly [string, ChannelTimes])[] {
+  // A tool can rewind an offset and keep its metadata. With that watermark, the replayed records would be late.
+  if (committed.offset < (readCommitMetadata(committed).offset ?? 0)) return []
   const all = new Map(readWatermarks(committed))
   const watermark = (times: ChannelTimes): number => times['']?.[0] ?? Number.MAX_SAFE_INTEGER
   const [earliest] = [...all.values()].toSorted((a, b) => watermark(a) - watermark(b))

@@ -12,11 +12,17 @@ import type { NewOffset, TopicOrigin } from '@millrace/client'
 import type { NodeDescription } from '../graph/describe.ts'
 import { formatList } from '../graph/difference.ts'
 import type { History } from '../graph/history.ts'
-import type { Lineage } from '../graph/lineage.ts'
+import { type Lineage, topicsReadBy } from '../graph/lineage.ts'
 import { changelogTopic } from '../graph/topology.ts'
 import { type StoreStartOffsets, resolveStartOffsets } from './changelog-start-offsets.ts'
 import { inputTopics, type Log, type Logs, type TaskScope } from './logs.ts'
-import { readCommitMetadata, type ChangelogHashes, encodeMetadata, wasSetManually } from './offset-metadata.ts'
+import {
+  readCommitMetadata,
+  type ChangelogHashes,
+  encodeMetadata,
+  readWatermarks,
+  wasSetManually,
+} from './offset-metadata.ts'
 import type { ProcessedOffset } from './processed-offsets.ts'
 import { committedState, type Progress } from './progress.ts'
 import type { StatePosition } from './state.ts'
@@ -196,9 +202,35 @@ function recallCommit(facts: ResumeFacts, start: Input & { readonly offset: numb
         `Set the offset of the group to ${bound.offset} or more. To recompute a step from earlier records, rename it and add the old name to dropState.`,
       )
   }
+  if (bounds.some((bound) => offset < bound.offset)) checkRepartitions(facts, topic)
   if (last === undefined || (offset >= last.offset && !isOfDeletedTopic(facts, last))) return last
   // With the stored watermark, the replayed records would be late.
   return { ...last, metadata: encodeMetadata([], readCommitMetadata(last)) }
+}
+
+/** Throws if the replayed records of a topic would be late behind a repartition topic. A new one has no watermark until this task has committed. */
+function checkRepartitions({ topology, lineage, committed }: ResumeFacts, topic: string): void {
+  const steps = topology.parts.flatMap((subTopology) => subTopology.steps)
+  const timed = new Set(
+    steps.filter((step) => (step.lateMs ?? step.keepMs ?? step.delayMs) !== undefined).map(({ name }) => name),
+  )
+  const timedFrom = (from: string): string[] =>
+    lineage
+      .countingFrom(from)
+      .map(({ name }) => name)
+      .filter((name) => timed.has(name))
+  const isUsed = (commit: NewOffset): boolean =>
+    wasSetManually(commit) || readWatermarks(commit).some(([, times]) => '' in times)
+  const replayed = timedFrom(topic)
+  const kept = topicsReadBy(lineage.downstream([topic]))
+    .filter((one) => one !== topic && timedFrom(one).some((name) => replayed.includes(name)))
+    .filter((one) => committed.some((commit) => commit.topic === one && isUsed(commit)))
+  if (kept.length === 0) return
+  const names = formatList(replayed.filter((name) => kept.some((one) => timedFrom(one).includes(name))))
+  refuse(
+    `The offsets of topic ${topic} were reset, but the replayed records would be late for ${names}, because of the watermark of ${formatList(kept)}.`,
+    `Rename each step that gives its name to ${formatList(kept)}. Also rename ${names} again, and add the old names of stateful steps to dropState. Or undo the reset.`,
+  )
 }
 
 /** Throws if a commit had the same steps with other changelogs. A worker recreates missing ones, so their state would be empty. */

@@ -3,15 +3,15 @@ import { MillraceError } from '@millrace/base'
 import { type Client, type ConsumedRecord, partitionOfKey, type SentRecord } from '@millrace/client'
 import { changelogTopic, type SubTopology, type Topology, writerTasks } from '../graph/topology.ts'
 import { NO_HEADERS } from '../row.ts'
-import { markerHeaders } from '../task/event-time.ts'
 import { preparation } from '../task/source.ts'
 import { inOrder, type Store, type StoreChange } from '../task/store.ts'
 import type { GracePeriodHistory, OutputRecord, TaskHost } from '../task/task-options.ts'
 import { Task } from '../task/task.ts'
-import { rejectionReason, toTimestamp, withAnyTime } from '../task/topic-limits.ts'
+import { toTimestamp, withAnyTime } from '../task/topic-limits.ts'
 import { Failures } from './failures.ts'
 import type { InputPosition } from './input.ts'
 import { Inputs } from './inputs.ts'
+import { MarkerWriter } from './markers.ts'
 import type { RunSettings } from './options.ts'
 import type { CommitRecord, Outputs } from './outputs.ts'
 import { offsetsToCommit, type Progress } from './progress.ts'
@@ -78,6 +78,7 @@ export class TaskLoop implements Disposable {
   private readonly task: Task
   private readonly inputs: Inputs
   private readonly written: WrittenTopics
+  private readonly markers: MarkerWriter
   private readonly failures: Failures
   /** By topic: the store whose changelog it is. */
   private readonly changelogs: ReadonlyMap<string, string>
@@ -100,6 +101,7 @@ export class TaskLoop implements Disposable {
     const { client, topology, subTopology, partition, progress, idleMs, settings } = deps
     this.deps = deps
     const written = (this.written = deps.written ?? new WrittenTopics(client, [], settings.log))
+    this.markers = new MarkerWriter(deps.counts, written)
     this.failures = new Failures({ subTopology, settings, written, send: (record) => this.send(record) })
     this.changelogs = new Map(subTopology.stores.map((store) => [changelogTopic(topology.name, store), store.name]))
     this.prepare = preparation(subTopology.sources)
@@ -243,7 +245,7 @@ export class TaskLoop implements Disposable {
     await this.failures.confirm()
     this.isSettling = false
     const { changes, times } = task.commit()
-    this.addMarkers()
+    for (const { topic, marker } of task.takeMarkers()) this.markers.add(this.records, topic, marker)
     const { offsets } = inputs
     const position = JSON.stringify(offsets)
     this.committedAt = performance.now()
@@ -327,16 +329,6 @@ export class TaskLoop implements Disposable {
     return positions
   }
 
-  private addMarkers(): void {
-    for (const { topic, marker } of this.task.takeMarkers()) {
-      const record = { topic, key: null, value: null, headers: markerHeaders(marker), timestamp: Date.now() }
-      const problem = rejectionReason(this.written.limits(topic), record, record.timestamp)
-      if (problem !== null) throw unusable(topic, problem)
-      for (let partition = 0; partition < (this.deps.counts.get(topic) ?? 0); partition++)
-        this.records.push({ ...record, partition })
-    }
-  }
-
   /** Purges a repartition topic up to the committed offsets. It has no other consumers, and retains its records until they are deleted. */
   private purge(committed: readonly InputPosition[]): void {
     if (performance.now() - this.purgedAt < PURGE_MS) return
@@ -377,16 +369,6 @@ export class TaskLoop implements Disposable {
     this.records.push({ ...record, ...chosen, timestamp: toTimestamp(timestamp) })
     this.bytes += record.value?.length ?? 0
   }
-}
-
-function unusable(topic: string, problem: string): MillraceError {
-  return new MillraceError(
-    'CONFIG_INVALID',
-    `The internal topic ${topic} rejects watermark markers: the record ${problem}.`,
-    {
-      fix: 'Remove that setting from the topic.',
-    },
-  )
 }
 
 function unanswered(rows: number): MillraceError {

@@ -65,7 +65,7 @@ function minimum(inputs: Iterable<Watermark>): Watermark {
   return { time: idle < Infinity ? idle : -Infinity, isIdle: true, clock: Math.min(clock, hold), next, delayMs }
 }
 
-/** A `Watermark` on its way through a repartition topic. `time` is null before the first record. */
+/** A `Watermark` on its way through a repartition topic. `time` is null before the first record, and in a marker that opens a commit. */
 export interface Marker {
   /** The ID of the task. */
   readonly from: string

@@ -2,10 +2,12 @@ import { type ConsumedRecord, json } from '@millrace/client'
 import { type App, count, streams } from '@millrace/streams'
 import { expect, it } from 'vitest'
 import type { SubTopology } from '../../src/graph/topology.ts'
+import { MarkerWriter } from '../../src/run/markers.ts'
 import { type Marker, markerHeaders } from '../../src/task/event-time.ts'
 import type { StoreChange } from '../../src/task/store.ts'
 import type { TaskOptions } from '../../src/task/task-options.ts'
 import { Task } from '../../src/task/task.ts'
+import { NO_LIMITS } from '../../src/task/topic-limits.ts'
 import { START } from '../steps/events.ts'
 
 const MINUTE = 60_000
@@ -217,4 +219,33 @@ it('the clock closes no window while the first commit of a task that was idle ar
   }
   task.process(marker({ from: '0_0', time: NOW, isIdle: false }))
   expect(out).toMatchObject([{ n: 2 }])
+})
+
+it.each([true, false])(
+  'a marker of another task amid the first commit of a task that was idle closes no window (idle: %s)',
+  (isIdle) => {
+    const { task, out } = start(countingAll(), { writers: { [REPARTITION]: ['0_0', '0_1'] } })
+    const writer = new MarkerWriter(new Map([[REPARTITION, 1]]), { limits: () => NO_LIMITS })
+    const commit = (records: ConsumedRecord[], last: Omit<Marker, 'from'>): ConsumedRecord[] => {
+      writer.add(records, REPARTITION, { from: '0_0', ...last })
+      return records
+    }
+    const log = [
+      ...commit([], { time: START, isIdle: false }),
+      ...commit([], { time: START, isIdle: true, aheadMs: 99 * MINUTE }),
+      ...commit([record(REPARTITION, 1), record(REPARTITION, 2)], { time: NOW, isIdle: false }),
+    ]
+    for (const one of log.toSpliced(-2, 0, marker({ from: '0_1', time: NOW, isIdle }))) task.process(one)
+    expect(out).toMatchObject([{ n: 2 }])
+    expect(commit([record(REPARTITION, 100)], { time: NOW, isIdle: false })).toHaveLength(2)
+  },
+)
+
+it('a task that reported idle holds back nothing, however long it is silent', () => {
+  const { task } = start(countingAll(), { writers: { [REPARTITION]: ['0_0', '0_1'] } })
+  task.process(marker({ from: '0_0', time: START, isIdle: true }))
+  task.advance(NOW + 60 * MINUTE)
+  task.process(marker({ from: '0_1', time: NOW + 60 * MINUTE, isIdle: false }))
+  task.process(record(REPARTITION, 101))
+  expect(task.counters()['counts']).toEqual({ late: 1 })
 })
