@@ -142,6 +142,8 @@ export class GlobalTables {
     const { signal } = this.closing
     const { topology, client } = this.deps
     const topics = topology.globals.sources.map(({ topic }) => topic)
+    // All tables share `completeAt`, so one that this version does not read would look current after a rollback.
+    for (const topic of Object.keys(state.position.changelogs)) if (!topics.includes(topic)) await state.clear(topic)
     const found: Assignment[] = []
     for (const described of await client.admin.describeTopics(topics, { signal })) {
       const { name: topic, topicId, partitions } = described

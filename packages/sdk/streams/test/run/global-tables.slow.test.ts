@@ -76,3 +76,25 @@ it('a worker whose input grows while it loads a global table joins its group onl
   expect(hasJoined).toBe(false)
   await expect.poll(() => worker.tasks).toMatchObject([{ state: 'running' }, { state: 'running' }])
 })
+
+it('a global table that returns after a version without it is rebuilt, because its tombstones may be gone', async () => {
+  const prices = { records: [{ key: 'tea', value: '4' }] }
+  await using cluster = await startCluster({ topics: { orders: {}, rates: {}, prices }, timeoutMs: 60_000 })
+  const stateDir = await stateFolder()
+  const decoded: string[] = []
+  const prepareDecode = async (bytes: Uint8Array): Promise<void> => void decoded.push(Buffer.from(bytes).toString())
+  const run = async (...tables: string[]): Promise<void> => {
+    const app = streams('shop')
+    for (const topic of tables) app.globalTable(topic, { value: { ...text, prepareDecode } })
+    app.stream('orders', { value: text }).to('invoices', text)
+    await using _ = await startWorker(cluster, app, { stateDir })
+  }
+  await run('rates', 'prices')
+  await cluster.send('prices', [{ key: 'milk', value: '2' }])
+  const { now } = Date
+  using clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + 20 * 3_600_000)
+  await run('rates')
+  clock.mockImplementation(() => now() + 40 * 3_600_000)
+  await run('rates', 'prices')
+  expect(decoded).toEqual(['4', '4', '2'])
+})
