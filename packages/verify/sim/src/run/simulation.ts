@@ -313,6 +313,8 @@ export class Simulation implements NodeWatcher {
     this.scenarioRun?.line?.(node, text)
     // A broker survives a failed assertion in a coordinator, and only logs it.
     if (text.includes('the coordinator failed;')) this.driver.fail(new Violation('CoordinatorNeverThrows', text))
+    // The replica then stays offline. Clients rarely notice, because the next deletion or restart ends that.
+    if (text.includes('the log already exists')) this.driver.fail(new Violation('LogNameIsFree', text))
     if (level === 'warn' || level === 'error') this.workload.warned?.(text)
     this.trace.add(hostOf(node.id), level === 'info' ? text : `${level}: ${text}`)
   }
