@@ -107,7 +107,7 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       // Even if the transaction could not begin.
       progress.aborted()
       if (closed.aborted) continue
-      if (isAccessError(error) || (!isTransient(error) && begun.every(([owner]) => owner.isHeld))) throw error
+      if (isFinal(error, begun)) throw error
       await sleep(world, backoff({ ...RETRY, world }, failures++), signal)
     }
   }
@@ -140,6 +140,11 @@ async function awaitOutcome<K, V>(
       await sleep(world, backoff({ ...RETRY, world }, failures), signal)
     }
   throw undecided
+}
+
+/** Whether the error of an aborted transaction stops the run. Most errors may be a mere consequence of losing a partition. */
+function isFinal(error: unknown, begun: readonly (readonly [OwnedPartition, number])[]): boolean {
+  return isAccessError(error) || isUndecided(error) || (!isTransient(error) && begun.every(([owner]) => owner.isHeld))
 }
 
 /** Whether the transaction was aborted for a reason that may not affect the next one. */

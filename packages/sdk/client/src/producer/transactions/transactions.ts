@@ -58,6 +58,8 @@ export class Transactions<K, V> {
   private readonly deps: TransactionDeps<K, V>
   /** Resolves when the last transaction has completed. */
   private last: Promise<void> = Promise.resolve()
+  /** The latest wait for the coordinator. It goes on when its caller gives up. */
+  private ready: Promise<void> = Promise.resolve()
   private readonly inside = new AsyncLocalStorage<OpenTransaction<K, V>>()
   private current: OpenTransaction<K, V> | null = null
   private closed = false
@@ -119,16 +121,17 @@ export class Transactions<K, V> {
     consumers: Set<GroupProgress>,
     signal: AbortSignal | undefined,
   ): Promise<T> {
-    if (this.closed) throw new ClosedError('the producer was closed')
     const { id, records } = this.deps
-    this.notifyOutcome(await id.end())
-    await id.acquireEpoch()
+    this.checkWanted(signal)
+    this.ready = this.becomeReady()
+    // An outcome can rewind consumers, which must not happen after the caller has moved on.
+    await unlessAborted(this.ready, this.undecided.length === 0 ? signal : undefined)
+    this.checkWanted(signal)
     this.deps.begin()
     const transaction = new OpenTransaction(id.state, records)
     const stop = (): void => transaction.break(new AbortError('the transaction', signal as AbortSignal))
     this.current = transaction
     signal?.addEventListener('abort', stop, { once: true })
-    if (signal?.aborted === true) stop()
     try {
       const result = await Promise.race([this.prepare(transaction, work), transaction.broken])
       this.checkIntact(transaction)
@@ -143,6 +146,18 @@ export class Transactions<K, V> {
       this.current = null
       signal?.removeEventListener('abort', stop)
     }
+  }
+
+  private checkWanted(signal: AbortSignal | undefined): void {
+    if (this.closed) throw new ClosedError('the producer was closed')
+    if (signal?.aborted === true) throw new AbortError('the transaction', signal)
+  }
+
+  /** Ends the previous transaction, and gets an epoch for the next one. */
+  private async becomeReady(): Promise<void> {
+    await this.ready.catch(() => undefined)
+    this.notifyOutcome(await this.deps.id.end())
+    await this.deps.id.acquireEpoch()
   }
 
   /** Notifies the consumers of the previous transaction's outcome, if that was undecided. */

@@ -380,3 +380,21 @@ it.each([
   await expect(running).rejects.toBe(error)
   expect(committed).toEqual([])
 })
+
+it('stops when another producer may have committed, even if the partition was lost meanwhile', async () => {
+  await using cluster = await FakeCluster.with(TOPIC)
+  cluster.write(TOPIC, 0, 'a')
+  const group = ScriptedGroup.on(cluster)
+  coordinateTransactions(cluster)
+  const client = cluster.client()
+  const consumer = client.consumer(MEMBER)
+  const error = Object.assign(new TimeoutError('no answer'), { maybeCommitted: true, retriable: false })
+  let calls = 0
+  const running = consumer.runInTransactions(client.producer(PRODUCER), async (_records, _transaction, { signal }) => {
+    if (++calls > 1) return void consumer.close()
+    group.refusal = ErrorCode.UNKNOWN_MEMBER_ID
+    await expect.poll(() => signal.aborted).toBe(true)
+    throw error
+  })
+  await expect(running).rejects.toBe(error)
+})

@@ -12,12 +12,12 @@ import {
   TxnOffsetCommitApi,
 } from '@millrace/protocol'
 import { baseSequence, isTransactional, producerEpoch } from '@millrace/records'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import type { Producer } from '../../../src/index.ts'
 import { answerAll, produced } from '../../fake-answers.ts'
 import { FakeCluster } from '../../fake-cluster.ts'
 import { ScriptedGroup } from '../../group/scripted-group.ts'
-import { failureOf } from '../../promises.ts'
+import { failureOf, within } from '../../promises.ts'
 
 const ALWAYS = Number.POSITIVE_INFINITY
 /** The fields of a coordinator in older versions of the answer. */
@@ -280,6 +280,42 @@ describe('a transaction', () => {
     await expect(closed).rejects.toThrow('the producer was closed during the transaction')
     await producer.close()
     expect(ends(cluster)).toEqual(['abort 0', 'abort 1'])
+  })
+})
+
+describe('a transaction that waits for its coordinator', () => {
+  /** Delays the first epoch until the returned function is called. */
+  function delayEpoch(cluster: FakeCluster): () => void {
+    const { promise, resolve } = Promise.withResolvers<ReturnType<typeof refusal>>()
+    first(cluster, () => cluster.script(InitProducerIdApi, () => promise))
+    return () => resolve(refusal(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS))
+  }
+
+  it('does not begin once the producer is closed', async () => {
+    await using cluster = await coordinating(2)
+    const release = delayEpoch(cluster)
+    const producer = newProducer(cluster)
+    const work = Promise.withResolvers<void>()
+    const failure = failureOf(producer.transaction(() => work.promise))
+    await expect.poll(() => cluster.count(InitProducerIdApi)).toBe(1)
+    const closed = producer.close()
+    release()
+    await within(1_000, closed).finally(work.resolve)
+    expect(await failure).toMatchObject({ name: 'ClosedError' })
+  })
+
+  it('rejects at its signal without calling its function, and leaves the epoch to the next one', async () => {
+    await using cluster = await coordinating(1)
+    const producer = newProducer(cluster)
+    await producer.transaction((tx) => tx.send({ topic: 't', value: 'a' }))
+    const release = delayEpoch(cluster)
+    const work = vi.fn<() => void>()
+    const failure = failureOf(producer.transaction(work, { signal: AbortSignal.timeout(20) }))
+    const next = producer.transaction((tx) => tx.send({ topic: 't', value: 'b' }))
+    expect(await within(1_000, failure).finally(release)).toMatchObject({ name: 'AbortError' })
+    await next
+    expect(work).not.toHaveBeenCalled()
+    expect(ends(cluster)).toEqual(['commit 0', 'commit 1'])
   })
 })
 
