@@ -2,6 +2,8 @@ import {
   ErrorCode,
   isInternalTopic,
   randomUuid,
+  RESTORE_GAP,
+  restoreCount,
   scheduleTopic,
   topicCollisionKey,
   topicNameProblem,
@@ -209,6 +211,8 @@ export function newPartitions(
   topic: TopicImage,
   assignments: readonly (readonly number[])[],
 ): readonly MetadataRecord[] {
+  // The topic may have had these partitions before a restore. Clients ignore a leader whose epoch is below the one that they knew then.
+  const leaderEpoch = restoreCount(topic) * RESTORE_GAP
   return assignments.map((replicas, at) => {
     const active = replicas.filter((id) => isActive(state.brokers.get(id) as BrokerImage))
     const withFreeSpace = active.filter((id) => takesReplicas(state.brokers.get(id) as BrokerImage))
@@ -231,10 +235,10 @@ export function newPartitions(
       addingReplicas: [],
       removingReplicas: [],
       leader: isr[0] ?? -1,
-      leaderEpoch: 0,
+      leaderEpoch,
       partitionEpoch: 0,
       leaderRecovery: 'recovered',
-      lineEpoch: 0,
+      lineEpoch: leaderEpoch,
       lostFromEpoch: 0,
       lostToEpoch: 0,
       keptEpochs: [],
