@@ -1,5 +1,5 @@
 import { toChunks, type Uuid, type World } from '@millrace/base'
-import type { FollowedImage } from '@millrace/metadata'
+import { type FollowedImage, topicSource } from '@millrace/metadata'
 import {
   brokerConfigValue,
   type ConfigKey,
@@ -26,6 +26,8 @@ import { countUncovered, coversAllTopics, isCovered, metadataMarks, unfencedBrok
 
 const RETENTION = ['retention.ms', 'retention.bytes', 'cleanup.policy']
 const UNFINISHED_MS = 3_600_000
+/** Points are kept this much longer while a topic is copied from one. It is limited, because the copy may have been abandoned. */
+const COPY_GRACE_MS = 86_400_000
 const HEADS_PER_CALL = 1000
 const PROTECTION_ENDS =
   'the store has refused writes for longer than backup.retention.ms; deleted records of tiered topics are now removed although the newest restore point has them'
@@ -91,7 +93,9 @@ export class PointTaker {
     const corrected = clock.timestampCorrection()
     const ageMs = (takenMs: number): number =>
       takenMs > clock.wallMs() ? -1 : Math.max(0, clock.earliestMs() - Math.max(takenMs, corrected(takenMs)))
-    const kept = await expirePoints(bucket, { owner, retentionMs, ageMs }).catch((error: unknown) => {
+    const isCopying = [...image.topics.keys()].some((topicId) => topicSource(image, topicId) !== null)
+    const keptMs = retentionMs + (isCopying ? COPY_GRACE_MS : 0)
+    const kept = await expirePoints(bucket, { owner, retentionMs: keptMs, ageMs }).catch((error: unknown) => {
       if (['EIO', 'ENOENT'].includes(BackupError.from(error).code)) this.writer.distrustNewest()
       throw error
     })

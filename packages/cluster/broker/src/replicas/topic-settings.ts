@@ -102,4 +102,4 @@ function stricterLimit(limit: number, other: number): number {
 }
 
 /** A mirror topic has the same records as its source: it follows the source's log start, and is not compacted locally. */
-const NO_CLEANUP = { retentionMs: -1, retentionBytes: -1, cleanupPolicy: ['delete'] } as const
+export const NO_CLEANUP = { retentionMs: -1, retentionBytes: -1, cleanupPolicy: ['delete'] } as const

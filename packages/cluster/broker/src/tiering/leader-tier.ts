@@ -14,7 +14,7 @@ import {
   segmentAfter,
 } from '@millrace/tiering'
 import type { BrokerReplica } from '../replicas/replica.ts'
-import { totalRetention } from '../replicas/topic-settings.ts'
+import { NO_CLEANUP, totalRetention } from '../replicas/topic-settings.ts'
 import type { TrustedClock } from '../clock/trusted-clock.ts'
 import type { UploadBacklog, UploadCounters } from './status.ts'
 import type { TierIo } from './tier-io.ts'
@@ -146,7 +146,7 @@ function leaderPartition(replica: BrokerReplica, mode: LeaderPartition['mode'], 
     localStart: () => log.logStart,
     segments: () => log.inspection.segments,
     stableEnd: () => Math.min(machine.highWatermark, producers.firstUndecidedOffset(machine.highWatermark)),
-    retention: () => totalRetention(replica.settings.config),
+    retention: () => (replica.settings.isLoading ? NO_CLEANUP : totalRetention(replica.settings.config)),
     expiredEnd: (limits) =>
       log.retention.expiredEnd(
         { ...limits, correctTimestamp: clock.timestampCorrection() },

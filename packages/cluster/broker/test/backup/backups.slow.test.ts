@@ -1,4 +1,5 @@
 import { ErrorCode, IoError, type ObjectDone, overrideLimits } from '@millrace/base'
+import { topicSourceRecord } from '@millrace/metadata'
 import { encodeBatch, readRecords, splitBatches } from '@millrace/records'
 import { Bucket, listPoints, objectKey, openPoint, readLogs, type RestorePoint } from '@millrace/tiering'
 import { describe, expect, it, vi } from 'vitest'
@@ -243,6 +244,34 @@ it('frees a full store of a deleted topic, although the newest point has it', as
   await cluster.reaches(() => cluster.keys.length === 0)
   for (const spy of spies) spy.mockRestore()
   expect(await site.take()).toMatchObject({ partitions: 0 })
+})
+
+describe('while a topic is being restored', () => {
+  it.each(['complete', 'deleted'])('keeps its point until the copy is %s', async (end) => {
+    const site = await Site.with({}, { broker: QUICK })
+    const { cluster } = site
+    const { key } = await site.take()
+    await cluster.topic('copy', [[1]])
+    const { topicId } = cluster.named(1, 'copy')
+    cluster.controller.commit([topicSourceRecord(topicId, { point: key, topic: 't' })])
+    await cluster.pass(20_000)
+    expect(cluster.bucket.objects.has(key)).toBe(true)
+    if (end === 'deleted') cluster.controller.deleteTopic('copy')
+    else cluster.controller.commit([topicSourceRecord(topicId, null)])
+    await cluster.reaches(() => !cluster.bucket.objects.has(key))
+  })
+
+  it('does not apply retention to its remote tier', async () => {
+    const cluster = await UploadingCluster.with({ ...TIERED, 'retention.ms': '5000' })
+    const { topicId } = cluster.leader
+    await cluster.write(7)
+    cluster.controller.commit([topicSourceRecord(topicId, { point: 'point', topic: 'old' })])
+    await cluster.pass(20_000)
+    expect(cluster.head.endOffset).toBeGreaterThan(0)
+    expect(cluster.leader.logStart).toBe(0)
+    cluster.controller.commit([topicSourceRecord(topicId, null)])
+    await cluster.reaches(() => cluster.leader.logStart > 0)
+  })
 })
 
 it('assigns no producer ID that restored logs may have before it knows whose the bucket is', async () => {
