@@ -2,7 +2,7 @@ import { MillraceError, nearestName, parseProperties } from '@millrace/base'
 import { readFile } from 'node:fs/promises'
 import type { ConnectionOptions } from '../connection-options.ts'
 import { saslFrom } from './config-sasl.ts'
-import { tlsFrom } from './config-tls.ts'
+import { parseList, tlsFrom } from './config-tls.ts'
 import type { ClientSettings } from './options.ts'
 
 /** The connection options that a properties file has. */
@@ -12,7 +12,7 @@ export type ClientConfig = Partial<
 
 const PROTOCOL = 'security.protocol'
 const PROTOCOLS = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
-/** Security settings that have no effect here: most are specific to Java or Kerberos. */
+/** Security settings that never cause a refusal: most are specific to Java or Kerberos, and have no effect here. */
 const IGNORED_SETTINGS =
   /^(ssl\.(protocol|provider|keymanager\.algorithm|trustmanager\.algorithm|secure\.random\.implementation)|sasl\.(kerberos|login)\..*|sasl\.oauthbearer\.(jwks\.|header\.urlencode|expected\.|clock\.skew|sub\.claim|scope\.claim).*|security\.providers)$/
 /** Broker settings, which a client ignores in a shared file. */
@@ -58,7 +58,7 @@ export async function clientConfig(source: string | Readonly<Record<string, stri
   const maxRequestBytes = wholeNumber(settings, 'max.request.size')
   const metadataMaxAgeMs = wholeNumber(settings, 'metadata.max.age.ms')
   return {
-    ...(bootstrap !== null && { bootstrap: bootstrap.split(',').map((address) => address.trim()) }),
+    ...(bootstrap !== null && { bootstrap: addresses(bootstrap, protocol) }),
     ...(clientId !== null && { clientId }),
     ...(rack !== null && { rack }),
     ...(maxRequestBytes > 0 && { maxRequestBytes }),
@@ -104,6 +104,12 @@ function toSettings(values: Readonly<Record<string, string>>, path: string | nul
     has: (key) => Object.hasOwn(values, key),
     invalid: (key, problem, fix) => new MillraceError('CONFIG_INVALID', `${prefix}${key} ${problem}`, { fix }),
   }
+}
+
+/** Removes a prefix such as `SASL_SSL://`. One that contradicts the protocol stays, so that `createClient` refuses it. */
+function addresses(bootstrap: string, protocol: string | null): readonly string[] {
+  const prefix = new RegExp(`^${protocol ?? 'PLAINTEXT'}://`, 'i')
+  return parseList(bootstrap).map((address) => address.replace(prefix, ''))
 }
 
 /** 0 if it is unset. */

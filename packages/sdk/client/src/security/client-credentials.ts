@@ -10,6 +10,8 @@ export interface ClientCredentials {
   readonly clientId: string
   readonly clientSecret: string
   readonly scope?: string
+  /** URL-encodes the id and the secret, for providers that decode them (RFC 6749, section 2.3.1). Default false, as in Kafka. */
+  readonly urlEncode?: boolean
 }
 
 interface IssuedToken {
@@ -59,7 +61,8 @@ function warnOfPlainUrl(url: string): void {
 }
 
 async function requestToken(options: ClientCredentials): Promise<IssuedToken> {
-  const { url, clientId, clientSecret, scope } = options
+  const { url, clientId, clientSecret, scope, urlEncode } = options
+  const login = [clientId, clientSecret].map((part) => (urlEncode === true ? encodeURIComponent(part) : part))
   const [requested, askedWallMs] = [PROCESS.now(), PROCESS.wallMs()]
   // The monotonic clock stops while the machine is suspended.
   const age = (): number => Math.max(PROCESS.now() - requested, PROCESS.wallMs() - askedWallMs)
@@ -70,7 +73,7 @@ async function requestToken(options: ClientCredentials): Promise<IssuedToken> {
     method: 'POST',
     headers: {
       accept: 'application/json',
-      authorization: `Basic ${Buffer.from(`${clientId}:${clientSecret}`).toString('base64')}`,
+      authorization: `Basic ${Buffer.from(login.join(':')).toString('base64')}`,
     },
     body: new URLSearchParams({ grant_type: 'client_credentials', ...(scope === undefined ? {} : { scope }) }),
     redirect: 'error',
@@ -103,7 +106,7 @@ class TokenError extends ConnectionError {
 
   constructor({ url, clientId, clientSecret }: ClientCredentials, problem: string, retriable: boolean) {
     const text = `no token for the client ${clientId}: ${new URL(url).host} ${problem}`
-    super(text.replaceAll(clientSecret, '(hidden)'))
+    super(text.replaceAll(encodeURIComponent(clientSecret), '(hidden)').replaceAll(clientSecret, '(hidden)'))
     this.retriable = retriable
   }
 }
@@ -131,11 +134,12 @@ function lifetimeMs(token: string, expiresIn: unknown): number {
   }
 }
 
-const { objectOf, optional, secret, text } = argument
+const { flag, objectOf, optional, secret, text } = argument
 
 const CLIENT_CREDENTIALS = objectOf<ClientCredentials>('an object with url, clientId and clientSecret', {
   url: { expected: 'a URL, such as https://login.example/token', fits: (value) => URL.canParse(String(value)) },
   clientId: text,
   clientSecret: secret,
   scope: optional(text),
+  urlEncode: optional(flag),
 })

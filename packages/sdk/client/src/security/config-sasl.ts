@@ -60,6 +60,7 @@ function tokenSource(settings: ClientSettings, module: LoginModule | null): () =
   const clientId = settings.get(`${credentials}.id`) ?? module?.options.get('clientId')
   const clientSecret = settings.get(`${credentials}.secret`) ?? module?.options.get('clientSecret')
   const scope = settings.get('sasl.oauthbearer.scope') ?? module?.options.get('scope')
+  const urlEncode = settings.get('sasl.oauthbearer.header.urlencode')?.toLowerCase() === 'true'
   if (url === null || !URL.canParse(url))
     throw settings.invalid(
       'sasl.oauthbearer.token.endpoint.url',
@@ -68,7 +69,8 @@ function tokenSource(settings: ClientSettings, module: LoginModule | null): () =
     )
   // Kubernetes and other platforms renew a token in a file.
   if (url.startsWith('file:')) return async () => (await readFile(fileURLToPath(url), 'utf8')).trim()
-  if (clientId && clientSecret) return clientCredentials({ url, clientId, clientSecret, ...(scope ? { scope } : {}) })
+  if (clientId && clientSecret)
+    return clientCredentials({ url, clientId, clientSecret, urlEncode, ...(scope ? { scope } : {}) })
   throw settings.invalid(
     `${credentials}.${clientId ? 'secret' : 'id'}`,
     'is missing',

@@ -120,7 +120,8 @@ function openSslName(name: string): string {
     .replaceAll('_', '-')
 }
 
-function parseList(text: string | null): readonly string[] {
+/** The non-empty elements of a comma-separated setting. */
+export function parseList(text: string | null): readonly string[] {
   return (text ?? '')
     .split(',')
     .map((name) => name.trim())

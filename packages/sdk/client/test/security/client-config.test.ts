@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, expect, it } from 'vitest'
+import { afterAll, expect, it, vi } from 'vitest'
 import { clientConfig, connectionOptions, createClient } from '../../src/index.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'millrace-config-'))
@@ -167,4 +167,27 @@ it('connection options need the addresses, and null stands for no security', asy
   const connection = await connectionOptions({ 'bootstrap.servers': 'a:1, b:2' })
   expect(connection).toEqual({ bootstrap: ['a:1', 'b:2'] })
   await createClient({ ...connection, tls: null, sasl: null }).close()
+})
+
+it.each([
+  ['true', 'urn%3Ashop:a%2Bb%3D'],
+  ['false', 'urn:shop:a+b='],
+])('with sasl.oauthbearer.header.urlencode=%s the identity provider gets %s', async (urlencode, sent) => {
+  const rejection = Response.json({ error: `a+b= in ${sent}` }, { status: 401 })
+  using fetched = vi.spyOn(globalThis, 'fetch').mockResolvedValue(rejection)
+  const { sasl } = await clientConfig({
+    'security.protocol': 'SASL_SSL',
+    'sasl.mechanism': 'OAUTHBEARER',
+    'sasl.oauthbearer.token.endpoint.url': 'https://login.example/token',
+    'sasl.oauthbearer.header.urlencode': urlencode,
+    'sasl.jaas.config': 'OAuthBearerLoginModule required clientId="urn:shop" clientSecret="a+b=";',
+  })
+  await expect((sasl as { token: () => Promise<string> }).token()).rejects.toThrow(/\(hidden\) in .*:\(hidden\)/)
+  expect(fetched.mock.calls[0]?.[1]?.headers).toMatchObject({ authorization: `Basic ${btoa(sent)}` })
+})
+
+it('bootstrap.servers may repeat the protocol and end with a comma', async () => {
+  const servers = { 'bootstrap.servers': 'SSL://127.0.0.1:1, ' }
+  expect(await clientConfig({ ...servers, 'security.protocol': 'SSL' })).toMatchObject({ bootstrap: ['127.0.0.1:1'] })
+  await expect(connectionOptions(servers).then(createClient)).rejects.toThrow('is not host:port')
 })
