@@ -25,6 +25,7 @@ const RETIRED: readonly (readonly [pattern: string, instead: string])[] = [
   ['bent', 'mutant'],
   ['mend', 'repair'],
   ['folders?', 'directory or prefix'],
+  ['line epoch|suspect epoch', 'lastNonIsrElectionEpoch or staleLeaderEpoch'],
   ['duty|chores?', 'job or task'],
 ]
 
@@ -49,6 +50,8 @@ const RELEASED: Readonly<Record<string, readonly string[]>> = {
   folder: ['streams/src/run/members.ts', 'broker/src/directories/log-directories.ts'],
   folders: ['broker/src/tiering/deleted-topics.ts'],
   founding: ['controller/src/quorum/bootstrap.ts'],
+  lineEpoch: ['bench/scale/topics.ts'],
+  suspectEpoch: ['bench/scale/topics.ts'],
   patience: ['random-applications/main.ts'],
 }
 

@@ -94,7 +94,7 @@ describe('a new leader of a tiered partition', () => {
     await using cluster = await diverged('contradicted', 'bcdef')
     const { controller } = cluster
     const { value } = controller.partitionChange('t', {})
-    controller.commit([{ name: 'partitionChange', value: { ...value, lineEpoch: 1 } } as never])
+    controller.commit([{ name: 'partitionChange', value: { ...value, lastNonIsrElectionEpoch: 1 } } as never])
     cluster.network.heal('b1', 'b2')
     await allHave(cluster, ['0:a', '1:x', '2:y', '3:z'])
     expect(await strays(cluster.broker(1))).toBe(1)

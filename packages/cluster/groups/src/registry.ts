@@ -165,11 +165,11 @@ export class GroupRegistry {
   private applyShare(record: ShareRecord): void {
     const { groupId } = record.key
     const group = this.groups.get(groupId)
-    if (group?.type === 'share') return group.durable.replay(record)
+    if (group?.type === 'share') return group.replayed.replay(record)
     if (record.value === null) return
     const created = new ShareGroup(this.context, groupId)
     this.put(created)
-    created.durable.replay(record)
+    created.replayed.replay(record)
   }
 
   private applyClassic(record: GroupRecord & { name: 'groupMetadata' }): void {

@@ -18,7 +18,7 @@ export function keepsWaiting(partition: PartitionImage, requested: RequestedChan
 function isOrdinary(partition: PartitionImage): boolean {
   return (
     partition.leaderRecovery === 'recovered' &&
-    partition.suspectEpoch === 0 &&
+    partition.staleLeaderEpoch === 0 &&
     partition.uncompared.length + partition.rebuilding.length === 0 &&
     !isReassigning(partition)
   )

@@ -151,11 +151,11 @@ function isSameChange(old: PartitionImage, a: Change, b: Change): boolean {
     replicas: a.replicas === b.replicas,
     addingReplicas: a.addingReplicas === b.addingReplicas,
     removingReplicas: a.removingReplicas === b.removingReplicas,
-    lineEpoch: a.lineEpoch === b.lineEpoch,
+    lastNonIsrElectionEpoch: a.lastNonIsrElectionEpoch === b.lastNonIsrElectionEpoch,
     lostFromEpoch: a.lostFromEpoch === b.lostFromEpoch,
     lostToEpoch: a.lostToEpoch === b.lostToEpoch,
     keptEpochs: isSameList(a.keptEpochs, b.keptEpochs),
-    suspectEpoch: a.suspectEpoch === b.suspectEpoch,
+    staleLeaderEpoch: a.staleLeaderEpoch === b.staleLeaderEpoch,
     uncompared: isSameList(a.uncompared, b.uncompared),
     rebuilding: isSameList(a.rebuilding, b.rebuilding),
   }

@@ -34,7 +34,7 @@ export interface PartitionImage {
    * The leader epoch of the last leader that was elected from outside the ISR. Every leader since then was in sync with the one before. So
    * if that leader's copy was outdated, the current leader may lack records of earlier epochs as well.
    */
-  readonly lineEpoch: number
+  readonly lastNonIsrElectionEpoch: number
   /** Records of the leader epochs [from, to) may be lost: an election accepted their loss. */
   readonly lostFromEpoch: number
   readonly lostToEpoch: number
@@ -44,7 +44,7 @@ export interface PartitionImage {
    * From this leader epoch on the leaders descend from a stale copy, and other replicas may have more. 0 if they don't, and once all
    * replicas are in sync. It is the next epoch while such a copy waits for its election.
    */
-  readonly suspectEpoch: number
+  readonly staleLeaderEpoch: number
   /** While the partition is suspect: the replicas that may have more records than the leader, because they have not been in sync with it yet. */
   readonly uncompared: readonly number[]
   /** The replicas that were restored from older copies or lost their directory, and have not been in sync since. */

@@ -20,7 +20,7 @@ export interface LeaderChange {
 
 type Lineage = Pick<
   RecordValue<'partitionChange'>,
-  'lineEpoch' | 'lostFromEpoch' | 'lostToEpoch' | 'keptEpochs' | 'suspectEpoch'
+  'lastNonIsrElectionEpoch' | 'lostFromEpoch' | 'lostToEpoch' | 'keptEpochs' | 'staleLeaderEpoch'
 >
 
 /** The epochs by which replicas determine whose records win when their logs diverge, as stored in a `partitionChange`. */
@@ -28,27 +28,30 @@ export function nextLineage(partition: PartitionImage, leaderChange: LeaderChang
   const { leader, leaderEpoch, source } = leaderChange
   const { lostFromEpoch, lostToEpoch, keptEpochs } = nextLostEpochs(partition, leaderChange)
   return {
-    lineEpoch: leader === -1 || source === 'isr' ? -1 : leaderEpoch,
-    suspectEpoch: nextSuspectEpoch(partition, leaderChange),
+    lastNonIsrElectionEpoch: leader === -1 || source === 'isr' ? -1 : leaderEpoch,
+    staleLeaderEpoch: nextStaleLeaderEpoch(partition, leaderChange),
     lostFromEpoch,
     lostToEpoch,
     keptEpochs,
   }
 }
 
-function nextSuspectEpoch({ suspectEpoch, leaderEpoch: before }: PartitionImage, leaderChange: LeaderChange): number {
+function nextStaleLeaderEpoch(
+  { staleLeaderEpoch, leaderEpoch: before }: PartitionImage,
+  leaderChange: LeaderChange,
+): number {
   const { leader, leaderEpoch, source, hasOlderCopy, allInSync } = leaderChange
   if (source === 'unclean' || allInSync) return 0
-  const hasLed = suspectEpoch > 0 && suspectEpoch <= before
-  if (hasLed) return suspectEpoch
-  if (leader === -1) return hasOlderCopy || suspectEpoch > 0 ? leaderEpoch + 1 : 0
+  const hasLed = staleLeaderEpoch > 0 && staleLeaderEpoch <= before
+  if (hasLed) return staleLeaderEpoch
+  if (leader === -1) return hasOlderCopy || staleLeaderEpoch > 0 ? leaderEpoch + 1 : 0
   return source === 'doubt' ? leaderEpoch : 0
 }
 
 function nextLostEpochs(
   { lostFromEpoch, lostToEpoch, keptEpochs }: PartitionImage,
   { source, leaderEpoch, lostFromEpoch: from }: LeaderChange,
-): Omit<Lineage, 'lineEpoch' | 'suspectEpoch'> {
+): Omit<Lineage, 'lastNonIsrElectionEpoch' | 'staleLeaderEpoch'> {
   if (source === 'unclean') return { lostFromEpoch: 0, lostToEpoch: leaderEpoch, keptEpochs: [] }
   if (from === null || source === 'isr') return { lostFromEpoch: -1, lostToEpoch: -1, keptEpochs }
   if (lostToEpoch === 0) return { lostFromEpoch: from, lostToEpoch: leaderEpoch, keptEpochs: [] }

@@ -88,8 +88,8 @@ function awaitedBy(partition: PartitionImage, image: ClusterImage): string {
   return areGone ? `${locations}, which was unregistered; if it does not come back, ${ACCEPT_LOSS}` : locations
 }
 
-function isOlderCopy({ suspectEpoch, lastKnownElr, rebuilding }: PartitionImage): boolean {
-  return suspectEpoch > 0 && lastKnownElr.some((id) => rebuilding.includes(id))
+function isOlderCopy({ staleLeaderEpoch, lastKnownElr, rebuilding }: PartitionImage): boolean {
+  return staleLeaderEpoch > 0 && lastKnownElr.some((id) => rebuilding.includes(id))
 }
 
 /** The replicas that may have records, and cannot serve. */

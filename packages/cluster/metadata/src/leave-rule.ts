@@ -35,11 +35,11 @@ export function leaveByRule1(
     replicas: null,
     addingReplicas: null,
     removingReplicas: null,
-    lineEpoch: -1,
+    lastNonIsrElectionEpoch: -1,
     lostFromEpoch: -1,
     lostToEpoch: -1,
     keptEpochs: partition.keptEpochs,
-    suspectEpoch: partition.suspectEpoch,
+    staleLeaderEpoch: partition.staleLeaderEpoch,
     uncompared: partition.uncompared,
     rebuilding: partition.rebuilding,
   }

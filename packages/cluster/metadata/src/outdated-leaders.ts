@@ -32,7 +32,7 @@ export function* replaceLeaders(
     if (!decider.eligible(brokerId, partition.directories[partition.replicas.indexOf(brokerId)] as string)) return null
     // The outdated copy may have led before its current lineage began, if its broker has restarted. An empty log does not show since when.
     const nextEpoch = report.writtenEpoch === -1 ? null : report.nextEpoch
-    const firstEpoch = Math.min(partition.lineEpoch, nextEpoch ?? Infinity)
+    const firstEpoch = Math.min(partition.lastNonIsrElectionEpoch, nextEpoch ?? Infinity)
     const lostFromEpoch = Math.max(firstEpoch, report.writtenEpoch + 1)
     const record = decider.change(partition, withoutLeader(partition, { successor: brokerId, lostFromEpoch }))
     if (record === null) return null
@@ -54,11 +54,11 @@ function isOutdated(
   { leaderEpoch, writtenEpoch }: MissingRecords,
   reporter: number,
 ): boolean {
-  const { leader, replicas, isr, elr, lineEpoch } = partition
+  const { leader, replicas, isr, elr, lastNonIsrElectionEpoch } = partition
   if (leader === -1 || leader === reporter || leaderEpoch !== partition.leaderEpoch || !replicas.includes(reporter))
     return false
   if (isLost(partition, writtenEpoch)) return false
-  return writtenEpoch < lineEpoch || isr.includes(reporter) || elr.includes(reporter)
+  return writtenEpoch < lastNonIsrElectionEpoch || isr.includes(reporter) || elr.includes(reporter)
 }
 
 /** Uploaded records are final. A follower with others in their place would have to give up its log as a leader, too. */

@@ -21,10 +21,10 @@ const OPTIONAL = [
   'uncompared',
   'rebuilding',
   'leaderRecovery',
-  'lineEpoch',
+  'lastNonIsrElectionEpoch',
   'lostFromEpoch',
   'lostToEpoch',
-  'suspectEpoch',
+  'staleLeaderEpoch',
 ] as const
 /** Not frozen, because V8 inlines no array method at a call site that has seen a frozen array. */
 const NONE: readonly never[] = []
@@ -58,10 +58,10 @@ export class PartitionPacker {
     this.listField('uncompared', partition.uncompared)
     this.listField('rebuilding', partition.rebuilding)
     this.field('leaderRecovery', partition.leaderRecovery, 'recovered')
-    this.field('lineEpoch', partition.lineEpoch, 0)
+    this.field('lastNonIsrElectionEpoch', partition.lastNonIsrElectionEpoch, 0)
     this.field('lostFromEpoch', partition.lostFromEpoch, 0)
     this.field('lostToEpoch', partition.lostToEpoch, 0)
-    this.field('suspectEpoch', partition.suspectEpoch, 0)
+    this.field('staleLeaderEpoch', partition.staleLeaderEpoch, 0)
   }
 
   private listField(name: (typeof OPTIONAL)[number], list: readonly unknown[]): void {
@@ -118,11 +118,11 @@ export function unpack(
     leaderEpoch: packed[1] as number,
     partitionEpoch: packed[2] as number,
     leaderRecovery: 'recovered',
-    lineEpoch: 0,
+    lastNonIsrElectionEpoch: 0,
     lostFromEpoch: 0,
     lostToEpoch: 0,
     keptEpochs: NONE,
-    suspectEpoch: 0,
+    staleLeaderEpoch: 0,
     uncompared: NONE,
     rebuilding: NONE,
   }

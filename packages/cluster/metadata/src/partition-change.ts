@@ -85,11 +85,11 @@ function buildFastPathChange(
       replicas: null,
       addingReplicas: null,
       removingReplicas: null,
-      lineEpoch: -1,
+      lastNonIsrElectionEpoch: -1,
       lostFromEpoch: -1,
       lostToEpoch: -1,
       keptEpochs: partition.keptEpochs,
-      suspectEpoch: 0,
+      staleLeaderEpoch: 0,
       uncompared: EMPTY,
       rebuilding: EMPTY,
     },
@@ -137,10 +137,11 @@ export function buildGeneralChange(
       ...(requested.outdated === undefined ? [] : [partition.leader]),
     ],
     becomesSuspect: outcome.fallback === 'doubt',
-    isSuspect: line.suspectEpoch > 0,
+    isSuspect: line.staleLeaderEpoch > 0,
   })
   const isSameCopies = unlessSame(copies.rebuilding, partition.rebuilding) === null
-  const isSame = !moved && !revokesAcks && !recovery && line.suspectEpoch === partition.suspectEpoch && isSameCopies
+  const isSame =
+    !moved && !revokesAcks && !recovery && line.staleLeaderEpoch === partition.staleLeaderEpoch && isSameCopies
   if (isSame && Object.values(changed).every((list) => list === null)) return null
   return {
     name: 'partitionChange',
@@ -158,11 +159,11 @@ export function buildGeneralChange(
       replicas: changed.replicas,
       addingReplicas: changed.addingReplicas,
       removingReplicas: changed.removingReplicas,
-      lineEpoch: line.lineEpoch,
+      lastNonIsrElectionEpoch: line.lastNonIsrElectionEpoch,
       lostFromEpoch: line.lostFromEpoch,
       lostToEpoch: line.lostToEpoch,
       keptEpochs: line.keptEpochs,
-      suspectEpoch: line.suspectEpoch,
+      staleLeaderEpoch: line.staleLeaderEpoch,
       uncompared: copies.uncompared,
       rebuilding: copies.rebuilding,
     },
@@ -302,7 +303,7 @@ function withoutCleanLeader(
   const any = mayLose ? withSpace(running)[0] : undefined
   // The records that a stale copy lacks are not discarded as long as other replicas may have them, see `replaceLeaders`.
   const isBackup = last !== undefined && last !== successor && isRestored(partition, last, context)
-  const isOlderCopy = last !== undefined && (last === successor || isBackup || partition.suspectEpoch > 0)
+  const isOlderCopy = last !== undefined && (last === successor || isBackup || partition.staleLeaderEpoch > 0)
   const holders = partition.replicas.filter((broker, at) => context.hasDirectory(broker, directories[at] as Uuid))
   // What a leader accepts is lost if another replica turns out to have more. So all must be running, and one that was not restored is preferred.
   const isWaiting = isBackup && !mayLose && !holders.every(alive)
@@ -327,8 +328,8 @@ function withoutCleanLeader(
 
 /** Controllers of earlier releases record no doubt, only the outdated directory. */
 function isRestored(partition: PartitionImage, broker: number, context: ElectionContext): boolean {
-  const { suspectEpoch, rebuilding, directories, replicas } = partition
-  if (suspectEpoch > 0 && rebuilding.includes(broker)) return true
+  const { staleLeaderEpoch, rebuilding, directories, replicas } = partition
+  if (staleLeaderEpoch > 0 && rebuilding.includes(broker)) return true
   return context.outdated(broker, directories[replicas.indexOf(broker)] as Uuid)
 }
 

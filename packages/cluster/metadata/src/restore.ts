@@ -132,7 +132,7 @@ function topicRecords(context: MachineContext, topic: RestoredTopic, placement: 
     { name: 'topic', value: { topicId, name } },
     ...newPartitions(context, { id: topicId, name, partitions: [] }, assignments).map((record) =>
       record.name === 'partition'
-        ? { ...record, value: { ...record.value, leaderEpoch, lineEpoch: leaderEpoch } }
+        ? { ...record, value: { ...record.value, leaderEpoch, lastNonIsrElectionEpoch: leaderEpoch } }
         : record,
     ),
     ...topic.records,

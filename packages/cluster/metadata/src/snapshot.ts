@@ -133,11 +133,11 @@ export function partitionRecord(partition: PartitionImage): MetadataRecord {
     lastKnownElr: partition.lastKnownElr,
     addingReplicas: partition.addingReplicas,
     removingReplicas: partition.removingReplicas,
-    lineEpoch: partition.lineEpoch,
+    lastNonIsrElectionEpoch: partition.lastNonIsrElectionEpoch,
     lostFromEpoch: partition.lostFromEpoch,
     lostToEpoch: partition.lostToEpoch,
     keptEpochs: partition.keptEpochs,
-    suspectEpoch: partition.suspectEpoch,
+    staleLeaderEpoch: partition.staleLeaderEpoch,
     uncompared: partition.uncompared,
     rebuilding: partition.rebuilding,
   }

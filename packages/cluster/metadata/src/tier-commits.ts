@@ -53,8 +53,8 @@ export function commitTiers(
 }
 
 /** Uploaded records are final, so a leader uploads none while it may be a stale copy that a better one will replace. */
-export function mayUpload({ suspectEpoch, uncompared }: PartitionImage): boolean {
-  return suspectEpoch === 0 || uncompared.length === 0
+export function mayUpload({ staleLeaderEpoch, uncompared }: PartitionImage): boolean {
+  return staleLeaderEpoch === 0 || uncompared.length === 0
 }
 
 function suspectLeaderError(

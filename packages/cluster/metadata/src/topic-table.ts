@@ -197,11 +197,12 @@ function mergePartition(
     leaderEpoch: value.leaderEpoch,
     partitionEpoch: value.partitionEpoch,
     leaderRecovery: value.leaderRecovery === 0 ? 'recovered' : 'recovering',
-    lineEpoch: value.lineEpoch === -1 ? old.lineEpoch : value.lineEpoch,
+    lastNonIsrElectionEpoch:
+      value.lastNonIsrElectionEpoch === -1 ? old.lastNonIsrElectionEpoch : value.lastNonIsrElectionEpoch,
     lostFromEpoch: value.lostFromEpoch === -1 ? old.lostFromEpoch : value.lostFromEpoch,
     lostToEpoch: value.lostToEpoch === -1 ? old.lostToEpoch : value.lostToEpoch,
     keptEpochs: value.keptEpochs,
-    suspectEpoch: value.suspectEpoch,
+    staleLeaderEpoch: value.staleLeaderEpoch,
     uncompared: value.uncompared,
     rebuilding: value.rebuilding,
   }

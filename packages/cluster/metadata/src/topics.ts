@@ -238,11 +238,11 @@ export function newPartitions(
       leaderEpoch,
       partitionEpoch: 0,
       leaderRecovery: 'recovered',
-      lineEpoch: leaderEpoch,
+      lastNonIsrElectionEpoch: leaderEpoch,
       lostFromEpoch: 0,
       lostToEpoch: 0,
       keptEpochs: [],
-      suspectEpoch: 0,
+      staleLeaderEpoch: 0,
       uncompared: [],
       rebuilding: [],
     })

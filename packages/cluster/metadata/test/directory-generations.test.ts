@@ -97,11 +97,11 @@ describe('a directory with a smaller generation than the last reported one', () 
     expect(cluster.partition('t').leader).toBe(-1)
     cluster.start(2, 3)
     const { leaderEpoch } = cluster.partition('t')
-    expect(cluster.partition('t')).toMatchObject({ leader: 2, lostToEpoch: 0, suspectEpoch: leaderEpoch })
+    expect(cluster.partition('t')).toMatchObject({ leader: 2, lostToEpoch: 0, staleLeaderEpoch: leaderEpoch })
     cluster.propose('t', [1, 2])
-    expect(cluster.partition('t').suspectEpoch).toBe(leaderEpoch)
+    expect(cluster.partition('t').staleLeaderEpoch).toBe(leaderEpoch)
     cluster.propose('t', [1, 2, 3])
-    expect(cluster.partition('t').suspectEpoch).toBe(0)
+    expect(cluster.partition('t').staleLeaderEpoch).toBe(0)
   })
 
   test('leaves no doubt about a complete replica that is elected instead', () => {
@@ -109,7 +109,7 @@ describe('a directory with a smaller generation than the last reported one', () 
     for (const id of [2, 3]) cluster.fence(id)
     again(cluster, [first, 49], [second, 49])
     cluster.start(3)
-    expect(cluster.partition('t')).toMatchObject({ leader: 3, suspectEpoch: 0 })
+    expect(cluster.partition('t')).toMatchObject({ leader: 3, staleLeaderEpoch: 0 })
   })
 
   test('is detected after it was offline, as long as a partition waits for it', () => {
@@ -139,8 +139,15 @@ describe('after a change by a controller of an earlier release', () => {
   test('a complete replica that it has elected is not suspect', () => {
     const cluster = waiting()
     const leaderEpoch = cluster.partition('t').leaderEpoch + 1
-    change(cluster, { leader: 3, leaderEpoch, lineEpoch: leaderEpoch, isr: [3], elr: [], lastKnownElr: [] })
-    expect(cluster.partition('t').suspectEpoch).toBe(0)
+    change(cluster, {
+      leader: 3,
+      leaderEpoch,
+      lastNonIsrElectionEpoch: leaderEpoch,
+      isr: [3],
+      elr: [],
+      lastKnownElr: [],
+    })
+    expect(cluster.partition('t').staleLeaderEpoch).toBe(0)
   })
 
   test('its unclean election has no exceptions', () => {
@@ -157,7 +164,7 @@ describe('after a change by a controller of an earlier release', () => {
     stamp(cluster, [first, 60], [second, 60])
     cluster.start(2, 3)
     const { leaderEpoch } = cluster.partition('t')
-    expect(cluster.partition('t')).toMatchObject({ leader: 2, lostToEpoch: 0, suspectEpoch: leaderEpoch })
+    expect(cluster.partition('t')).toMatchObject({ leader: 2, lostToEpoch: 0, staleLeaderEpoch: leaderEpoch })
   })
 })
 

@@ -147,9 +147,9 @@ function checkTakeover(
     // A reassignment does not complete with an unclean election, but with any decision after it.
     const { removingReplicas = [], leaderRecovery: dueRecovery } = expected[at] ?? {}
     if (removingReplicas.length > 0 && dueRecovery === 'recovering') return null
-    const { leader, isr, elr, replicas, lastKnownElr, leaderRecovery, lostToEpoch, suspectEpoch } = partition
+    const { leader, isr, elr, replicas, lastKnownElr, leaderRecovery, lostToEpoch, staleLeaderEpoch } = partition
     const directories = partition.directories.filter((_, replica) => expected[at]?.directories[replica] !== UNASSIGNED)
-    const history = { leaderRecovery, hasLost: lostToEpoch > 0, isSuspect: suspectEpoch > 0 }
+    const history = { leaderRecovery, hasLost: lostToEpoch > 0, isSuspect: staleLeaderEpoch > 0 }
     const isTogether = request.kind === 'fenceBrokers' && leader === -1
     const isSafe = elr.every((id) => expected[at]?.elr.includes(id))
     const candidates = isTogether ? { isSafe, isEmpty: elr.length === 0 } : { elr, lastKnownElr }

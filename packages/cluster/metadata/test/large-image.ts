@@ -17,11 +17,11 @@ export const USUAL = {
   addingReplicas: [],
   removingReplicas: [],
   leaderRecovery: 0,
-  lineEpoch: 0,
+  lastNonIsrElectionEpoch: 0,
   lostFromEpoch: 0,
   lostToEpoch: 0,
   keptEpochs: [],
-  suspectEpoch: 0,
+  staleLeaderEpoch: 0,
   uncompared: [],
   rebuilding: [],
 } as const
@@ -37,7 +37,7 @@ const UNCHANGED = {
   lastKnownElr: null,
   addingReplicas: null,
   removingReplicas: null,
-  lineEpoch: -1,
+  lastNonIsrElectionEpoch: -1,
   lostFromEpoch: -1,
   lostToEpoch: -1,
 }
@@ -71,7 +71,14 @@ export function* allPartitions(image: ImageState): Iterable<PartitionImage> {
 
 /** The state after a power failure. It needs the most memory among the states that all partitions can have at once. */
 export function outage({ replicas, directories }: PartitionImage): Change {
-  return { leader: -1, isr: [], elr: replicas.slice(1), lastKnownElr: replicas.slice(0, 1), lineEpoch: 1, directories }
+  return {
+    leader: -1,
+    isr: [],
+    elr: replicas.slice(1),
+    lastKnownElr: replicas.slice(0, 1),
+    lastNonIsrElectionEpoch: 1,
+    directories,
+  }
 }
 
 /** The bytes in use after a garbage collection. */

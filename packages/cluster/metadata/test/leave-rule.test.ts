@@ -25,11 +25,11 @@ const BASE: PartitionImage = {
   leaderEpoch: 10,
   partitionEpoch: 20,
   leaderRecovery: 'recovered',
-  lineEpoch: 4,
+  lastNonIsrElectionEpoch: 4,
   lostFromEpoch: 1,
   lostToEpoch: 3,
   keptEpochs: [{ from: 1, to: 2 }],
-  suspectEpoch: 0,
+  staleLeaderEpoch: 0,
   uncompared: [],
   rebuilding: [],
 }
@@ -66,12 +66,12 @@ function rulesWithout(brokers: readonly number[], minIsr: number): ElectionConte
 describe('rule 1', () => {
   // Logs that were written with this rule must mean the same forever. Do not update this digest: add a rule.
   test('never changes', () => {
-    const unusual = { addingReplicas: [2], suspectEpoch: 9, uncompared: [1], rebuilding: [2], lastKnownElr: [3] }
+    const unusual = { addingReplicas: [2], staleLeaderEpoch: 9, uncompared: [1], rebuilding: [2], lastKnownElr: [3] }
     const hash = createHash('sha256')
     for (const base of [BASE, { ...BASE, ...unusual, leaderRecovery: 'recovering' as const }])
       for (const [partition, leaving] of cases(base))
         // The digest has another name for one field. Logs do not store field names.
-        hash.update(JSON.stringify(leaveByRule1(partition, leaving)).replace('suspectEpoch', 'doubtEpoch'))
+        hash.update(JSON.stringify(leaveByRule1(partition, leaving)).replace('staleLeaderEpoch', 'doubtEpoch'))
     expect(hash.digest('hex')).toBe('951a86196fdc02fb35b9e2c076f0d78f1673c10ec018b02b997f80c5f88dc475')
   })
 
@@ -111,7 +111,7 @@ test('the shortcut of changeOf gives what the whole decision gives', () => {
         ...(round >= 4 && { leader: -1, isr: [], lastKnownElr: [usual.leader] }),
         ...rarely({ directories: [UNASSIGNED, UNASSIGNED, UNASSIGNED] }),
         ...rarely({ leaderRecovery: 'recovering' as const }),
-        ...rarely({ suspectEpoch: 9, uncompared: some(50) }),
+        ...rarely({ staleLeaderEpoch: 9, uncompared: some(50) }),
         ...rarely({ rebuilding: some(50) }),
         ...rarely({ addingReplicas: [3], removingReplicas: [2] }),
       }

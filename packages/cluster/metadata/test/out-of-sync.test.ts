@@ -36,7 +36,7 @@ describe('while an older copy leads, a reassignment', () => {
     cluster.ask({ kind: 'balanceLeaders' })
     expect(cluster.partition('t').replicas).toEqual([1, 3, 2])
     end(cluster)
-    expect(cluster.partition('t')).toMatchObject({ replicas: [1, 3], suspectEpoch: 0, uncompared: [] })
+    expect(cluster.partition('t')).toMatchObject({ replicas: [1, 3], staleLeaderEpoch: 0, uncompared: [] })
   })
 
   test('does not wait for a replica that was compared and has stopped again', () => {

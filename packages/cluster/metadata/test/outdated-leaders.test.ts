@@ -20,9 +20,15 @@ const restarted = (min: string, stops: readonly number[], starts: readonly numbe
 describe('a leader that lacks acknowledged records', () => {
   test('is replaced by a replica of the ELR', () => {
     const cluster = restarted('2', [2, 3, 1], [1, 2, 3])
-    expect(cluster.partition('t')).toMatchObject({ leader: 1, isr: [1], elr: [3], lineEpoch: 2 })
+    expect(cluster.partition('t')).toMatchObject({ leader: 1, isr: [1], elr: [3], lastNonIsrElectionEpoch: 2 })
     expect(report(cluster, 2)).toEqual([{ topic: 't', partition: 0, leader: 1, successor: 3, from: 100, to: 200 }])
-    expect(cluster.partition('t')).toMatchObject({ leader: 3, isr: [3], elr: [], leaderEpoch: 3, lineEpoch: 3 })
+    expect(cluster.partition('t')).toMatchObject({
+      leader: 3,
+      isr: [3],
+      elr: [],
+      leaderEpoch: 3,
+      lastNonIsrElectionEpoch: 3,
+    })
   })
 
   test('leaves the partition without a leader if the only complete replica is away', () => {
@@ -96,7 +102,12 @@ describe('a leader that lacks acknowledged records', () => {
   test('stays the leader if an unclean election gave up those records', () => {
     const cluster = restarted('2', [3, 1, 2], [3])
     cluster.ask({ kind: 'electLeaders', election: 'unclean', partitions: [{ topic: 't', partition: 0 }] })
-    expect(cluster.partition('t')).toMatchObject({ leader: 3, lostFromEpoch: 0, lostToEpoch: 3, lineEpoch: 3 })
+    expect(cluster.partition('t')).toMatchObject({
+      leader: 3,
+      lostFromEpoch: 0,
+      lostToEpoch: 3,
+      lastNonIsrElectionEpoch: 3,
+    })
     cluster.start(2)
     expect(report(cluster, 2)).toEqual([])
     expect(cluster.partition('t').leader).toBe(3)
@@ -115,7 +126,7 @@ describe('a leader that lacks acknowledged records', () => {
     expect(report(cluster, 3, { writtenEpoch: 0 })).toMatchObject([{ successor: 3 }])
   })
 
-  test('is not replaced because of records since `lineEpoch`, unless the follower is in the ISR or ELR', () => {
+  test('is not replaced because of records since `lastNonIsrElectionEpoch`, unless the follower is in the ISR or ELR', () => {
     const cluster = restarted('1', [], [])
     cluster.propose('t', [1, 2])
     expect(report(cluster, 3)).toEqual([])

@@ -32,11 +32,11 @@ function randomPartition(random: SeededRandom): Omit<RecordValue<'partition'>, '
     leaderEpoch: 3,
     partitionEpoch: 5,
     leaderRecovery: 0,
-    lineEpoch: 0,
+    lastNonIsrElectionEpoch: 0,
     lostFromEpoch: 0,
     lostToEpoch: 0,
     keptEpochs: [],
-    suspectEpoch: 0,
+    staleLeaderEpoch: 0,
     uncompared: [],
     rebuilding: [],
   }

@@ -77,9 +77,9 @@ class Run {
     const partitions = [...topic.partitions]
     const records = Array.from({ length: this.pick([1, 2, 40]) }, () => {
       const old = this.pick(partitions)
-      const { leader, leaderRecovery, keptEpochs, suspectEpoch, uncompared, rebuilding, ...optional } = this.state()
+      const { leader, leaderRecovery, keptEpochs, staleLeaderEpoch, uncompared, rebuilding, ...optional } = this.state()
       const some: Partial<typeof optional> = Object.fromEntries(this.some(Object.entries(optional)))
-      const change = { ...some, leader, keptEpochs, suspectEpoch, uncompared, rebuilding }
+      const change = { ...some, leader, keptEpochs, staleLeaderEpoch, uncompared, rebuilding }
       const epochs = { leaderEpoch: old.leaderEpoch + 1, partitionEpoch: old.partitionEpoch + 1 }
       partitions[old.partition] = { ...old, ...change, ...epochs, leaderRecovery }
       return changeRecord(old, { ...change, leaderRecovery: leaderRecovery === 'recovered' ? 0 : 1 })
@@ -104,10 +104,10 @@ class Run {
       uncompared: this.some(replicas),
       rebuilding: this.some(replicas),
       leaderRecovery: this.pick(['recovered', 'recovering'] as const),
-      lineEpoch: epoch(),
+      lastNonIsrElectionEpoch: epoch(),
       lostFromEpoch: epoch(),
       lostToEpoch: epoch(),
-      suspectEpoch: epoch(),
+      staleLeaderEpoch: epoch(),
       keptEpochs: this.some([1, 5]).map((from) => ({ from, to: from + 2 })),
     }
   }

@@ -9,7 +9,9 @@ interface Released {
   readonly partitions: readonly Partial<PartitionImage>[]
 }
 
-const RELEASED = JSON.parse(readFileSync(new URL('released-snapshots.json', import.meta.url), 'utf8')) as Released[]
+const RECORDED = readFileSync(new URL('released-snapshots.json', import.meta.url), 'utf8')
+// The releases have another name for this field. Snapshots store only its tag.
+const RELEASED = JSON.parse(RECORDED.replaceAll('"lineEpoch"', '"lastNonIsrElectionEpoch"')) as Released[]
 
 test.each(RELEASED)('a snapshot of release $release loads, and is written again with the same bytes', (released) => {
   const bytes = Buffer.from(released.snapshot, 'base64')

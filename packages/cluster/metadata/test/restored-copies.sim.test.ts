@@ -86,7 +86,7 @@ test('the best copy leads in the end, after each of several restores', () => {
     for (let outage = 0; outage < 3; outage++) {
       const [led, best] = outages.strike()
       expect({ seed, records: led }).toEqual({ seed, records: best })
-      expect(outages.cluster.partition('t').suspectEpoch).toBe(0)
+      expect(outages.cluster.partition('t').staleLeaderEpoch).toBe(0)
     }
   }
 })

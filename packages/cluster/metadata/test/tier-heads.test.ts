@@ -151,7 +151,7 @@ describe('a commit', () => {
 
   test('adds no records while a better copy may replace the leader', () => {
     const cluster = tiered()
-    const suspect = { ...cluster.partition('t'), ...UNCHANGED, leaderRecovery: 0, suspectEpoch: 1, uncompared: [2] }
+    const suspect = { ...cluster.partition('t'), ...UNCHANGED, leaderRecovery: 0, staleLeaderEpoch: 1, uncompared: [2] }
     cluster.commit([{ name: 'partitionChange', value: { ...suspect, isr: [1], leaderEpoch: 1, partitionEpoch: 1 } }])
     expect(send(cluster, [upload(cluster)])).toEqual([ErrorCode.REPLICA_NOT_AVAILABLE])
     cluster.propose('t', [1, 2])

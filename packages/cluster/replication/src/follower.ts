@@ -156,8 +156,8 @@ export class Follower {
    * here. A replica that may be elected, or proposed for the ISR, has been compared with that leader before.
    */
   private beginsTooLate(leaderLogStart: number): boolean {
-    const { uncleanlyElected, suspectEpoch = 0 } = this.state
-    if (!(uncleanlyElected || suspectEpoch > 0) || this.mayBeElected || this.highestAckedEnd !== -1) return false
+    const { uncleanlyElected, staleLeaderEpoch = 0 } = this.state
+    if (!(uncleanlyElected || staleLeaderEpoch > 0) || this.mayBeElected || this.highestAckedEnd !== -1) return false
     return this.lastEpoch === -1 && this.replica.log.logStart > leaderLogStart
   }
 
@@ -197,28 +197,28 @@ export class Follower {
    */
   private possiblyCommittedEnd(nextEpoch: number | null): number {
     const { log } = this.replica
-    const { suspectEpoch = 0 } = this.state
+    const { staleLeaderEpoch = 0 } = this.state
     const leaderMayBeOutdated =
-      this.lastEpoch < suspectEpoch && (nextEpoch ?? -1) >= suspectEpoch && !this.isLost(this.lastEpoch)
+      this.lastEpoch < staleLeaderEpoch && (nextEpoch ?? -1) >= staleLeaderEpoch && !this.isLost(this.lastEpoch)
     return leaderMayBeOutdated ? log.endOffset : log.highWatermark
   }
 
   /**
    * The leader lacks the acknowledged records [from, to). Returns true if they may be truncated, which only an unclean election allows.
    * If not, one of the two copies is outdated or damaged. It is the leader's copy
-   * if this replica is in the ISR or ELR, or if the missing records are older than `lineEpoch`: then this log is kept, and the controller is asked
+   * if this replica is in the ISR or ELR, or if the missing records are older than `lastNonIsrElectionEpoch`: then this log is kept, and the controller is asked
    * for another leader. Otherwise this copy is quarantined. It is also quarantined if the leader has later records that the last such election kept.
    *
    * 1. A leads in epoch 1 and commits up to offset 100. B is restored from a backup that ends at 80.
-   * 2. A crashes, and B is elected from the ELR in epoch 2. An election from outside the ISR sets `lineEpoch`, here to 2.
-   * 3. A returns, and is told to truncate to 80. Its records are older than `lineEpoch`, so it keeps them and reports B.
+   * 2. A crashes, and B is elected from the ELR in epoch 2. An election from outside the ISR sets `lastNonIsrElectionEpoch`, here to 2.
+   * 3. A returns, and is told to truncate to 80. Its records are older than `lastNonIsrElectionEpoch`, so it keeps them and reports B.
    * 4. The controller elects A in epoch 3, and marks epoch 2 as lost. If B has committed records in it, B's copy is quarantined.
-   * 5. C returns with records of epoch 0 where A has those of epoch 1. They are older than `lineEpoch` too, but step 4 has kept epoch 1, so C
+   * 5. C returns with records of epoch 0 where A has those of epoch 1. They are older than `lastNonIsrElectionEpoch` too, but step 4 has kept epoch 1, so C
    *    is overruled and quarantined. Otherwise it would replace A, and the newer records would be lost.
    */
   private resolveConflict(from: number, to: number, nextEpoch: number | null): boolean {
     const { log, out } = this.replica
-    const { uncleanlyElected, lineEpoch, lostEpochs, uploaded = null } = this.state
+    const { uncleanlyElected, lastNonIsrElectionEpoch, lostEpochs, uploaded = null } = this.state
     const writtenEpoch = log.epochAt(to - 1)
     const isLost = this.isLost(writtenEpoch)
     if (isLost && uncleanlyElected) return true
@@ -227,7 +227,7 @@ export class Follower {
     if (isLost) out.quarantine = `${records}, whose loss an unclean election accepted`
     else if (uploaded !== null && writtenEpoch >= 0 && (from < uploaded.endOffset || writtenEpoch < uploaded.lastEpoch))
       out.quarantine = `${records}, and other records were uploaded in their place`
-    else if (!isOverruled && (writtenEpoch < lineEpoch || this.mayBeElected)) {
+    else if (!isOverruled && (writtenEpoch < lastNonIsrElectionEpoch || this.mayBeElected)) {
       out.missingAtLeader = {
         leaderEpoch: this.epoch,
         from,

@@ -1,13 +1,13 @@
 import type { InSyncSet } from './in-sync-set.ts'
 import type { ReplicaContext } from './replica-context.ts'
-import { FollowerSession } from './session.ts'
+import { FollowerState } from './session.ts'
 import type { FollowerProgress } from './types.ts'
 
-const EMPTY: readonly FollowerSession[] = Object.freeze([])
+const EMPTY: readonly FollowerState[] = Object.freeze([])
 
 /** What the leader knows of the other replicas: one entry for each, also before its first message. */
 export class Followers {
-  all: readonly FollowerSession[] = EMPTY
+  all: readonly FollowerState[] = EMPTY
   /** Accepted followers with an open stream. */
   streaming: readonly FollowerProgress[] = EMPTY
   private readonly replica: ReplicaContext
@@ -16,7 +16,7 @@ export class Followers {
     this.replica = replica
   }
 
-  get(id: number): FollowerSession | undefined {
+  get(id: number): FollowerState | undefined {
     for (const follower of this.all) if (follower.brokerId === id) return follower
     return undefined
   }
@@ -28,7 +28,7 @@ export class Followers {
     for (const follower of this.all) if (!others.has(follower.brokerId)) this.endSession(follower)
     const { nowUs } = this.replica.clock
     this.all = [...others].map(
-      (id) => this.get(id) ?? new FollowerSession(id, isr.latest.includes(id) ? nowUs : -Infinity),
+      (id) => this.get(id) ?? new FollowerState(id, isr.latest.includes(id) ? nowUs : -Infinity),
     )
     this.updateMembership(isr)
     this.updateStreaming()
@@ -77,7 +77,7 @@ export class Followers {
   }
 
   /** Ends the session from the leader's side. A follower that is still connected then begins a new one. */
-  endSession(follower: FollowerSession): void {
+  endSession(follower: FollowerState): void {
     if (!follower.connected) return
     follower.end()
     this.replica.out.message({ kind: 'refused', to: follower.brokerId, session: follower.session, code: 'retry' })

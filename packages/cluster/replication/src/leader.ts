@@ -4,7 +4,7 @@ import { findDivergence } from './log-prefix.ts'
 import { LogEndHistory } from './log-end-history.ts'
 import type { ReplicaContext } from './replica-context.ts'
 import { Resignation } from './resignation.ts'
-import type { FollowerSession } from './session.ts'
+import type { FollowerState } from './session.ts'
 import type {
   AlterPartition,
   AlterResult,
@@ -85,7 +85,7 @@ export class Leader {
       this.replica.out.message({ kind: 'refused', to: input.from, session: input.session, code })
       return
     }
-    const follower = this.followers.get(input.from) as FollowerSession
+    const follower = this.followers.get(input.from) as FollowerState
     const { log, out } = this.replica
     // Whatever the response is, the follower has ended its earlier session. It acknowledges again what it holds.
     follower.end()
@@ -107,7 +107,7 @@ export class Leader {
   }
 
   /** Whether this leader was elected with an incomplete compacted log, and the follower is from before: it may have keys that are lost here. */
-  private mayHaveLostKeys({ brokerId, inMaximalIsr }: FollowerSession, lastEpoch: number): boolean {
+  private mayHaveLostKeys({ brokerId, inMaximalIsr }: FollowerState, lastEpoch: number): boolean {
     const epoch = this.replica.log.incompleteEpoch()
     return epoch !== null && lastEpoch <= epoch && !inMaximalIsr && !this.state.elr.includes(brokerId)
   }
@@ -117,7 +117,7 @@ export class Leader {
     this.replica.out.message({ kind: 'accepted', to, session, leaderEpoch: this.epoch, highWatermark, logStart })
   }
 
-  private accept(follower: FollowerSession, input: Follow): void {
+  private accept(follower: FollowerState, input: Follow): void {
     const { clock, log, out } = this.replica
     const { from: to, session, endOffset } = input
     const { highWatermark, logStart, purgedEnd } = log
@@ -216,13 +216,13 @@ export class Leader {
     this.maybeResign()
   }
 
-  private updateCaughtUp(follower: FollowerSession): void {
+  private updateCaughtUp(follower: FollowerState): void {
     const { clock, log } = this.replica
     const noted = follower.durableEnd >= log.endOffset ? clock.nowUs : this.logEnds.caughtUpUs(follower.durableEnd)
     if (noted > follower.caughtUpUs) follower.caughtUpUs = noted
   }
 
-  private sendProgress(follower: FollowerSession): void {
+  private sendProgress(follower: FollowerState): void {
     const { log, out } = this.replica
     if (follower.sentHighWatermark === log.highWatermark && follower.sentLogStart === log.logStart) return
     follower.sentOffsets(log.highWatermark, log.logStart)
@@ -256,7 +256,7 @@ export class Leader {
    * ELR has members: that is why a replica of the ELR has every committed record (KIP-966).
    */
   advanceHighWatermark(): void {
-    if (this.replica.isHeld?.() === true) return
+    if (this.replica.isHighWatermarkFrozen?.() === true) return
     const { state, isr } = this
     if (isr.confirmed.length < state.minInsyncReplicas || state.elr.length > 0) return
     const { log } = this.replica
@@ -274,7 +274,7 @@ export class Leader {
     return end
   }
 
-  private mayJoinIsr(follower: FollowerSession): boolean {
+  private mayJoinIsr(follower: FollowerState): boolean {
     if (follower.inMaximalIsr || !follower.connected || follower.durableEnd === -1) return false
     const broker = this.replica.brokers.get(follower.brokerId)
     if (broker === undefined || !broker.eligible || broker.epoch !== follower.brokerEpoch) return false
@@ -285,7 +285,7 @@ export class Leader {
   private maybeExpandIsr(): void {
     if (!this.mayPropose()) return
     const minEnd = Math.max(this.replica.log.highWatermark, this.epochStart)
-    const isReady = (follower: FollowerSession): boolean => follower.durableEnd >= minEnd && this.mayJoinIsr(follower)
+    const isReady = (follower: FollowerState): boolean => follower.durableEnd >= minEnd && this.mayJoinIsr(follower)
     if (!this.followers.all.some(isReady)) return
     const ready = this.followers.all.filter(isReady)
     const fresh = ready.filter((follower) => follower.joinBackoff.attempts === 0)
@@ -298,7 +298,7 @@ export class Leader {
   private maybeShrinkIsr(): void {
     if (!this.mayPropose()) return
     const { clock, lagTimeMaxUs } = this.replica
-    const lags = (follower: FollowerSession): boolean =>
+    const lags = (follower: FollowerState): boolean =>
       follower.inSync && (follower.leaving || clock.nowUs - follower.caughtUpUs > lagTimeMaxUs)
     if (!this.followers.all.some(lags)) return
     const out = new Set(this.followers.all.filter(lags).map((follower) => follower.brokerId))

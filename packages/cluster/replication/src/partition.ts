@@ -51,7 +51,7 @@ class Partition implements PartitionMachine, PartitionInspection, ReplicaContext
   readonly flushMode: PartitionConfig['flushMode']
   readonly lagTimeMaxUs: number
   readonly random: PartitionConfig['random']
-  readonly isHeld: PartitionConfig['isHeld']
+  readonly isHighWatermarkFrozen: PartitionConfig['isHighWatermarkFrozen']
   readonly log: LocalLog
   readonly clock: TickClock
   readonly out = new Output()
@@ -72,7 +72,7 @@ class Partition implements PartitionMachine, PartitionInspection, ReplicaContext
     this.flushMode = config.flushMode
     this.lagTimeMaxUs = config.lagTimeMaxUs
     this.random = config.random
-    this.isHeld = config.isHeld
+    this.isHighWatermarkFrozen = config.isHighWatermarkFrozen
     this.log = log
     this.clock = new TickClock(config.lagTimeMaxUs / 2)
     let requests = 0
@@ -228,7 +228,7 @@ class Partition implements PartitionMachine, PartitionInspection, ReplicaContext
       case 'alterReply':
         this.leader?.alterReply(input.requestId, input.result)
         return
-      case 'unfit':
+      case 'writabilityChanged':
         this.handleUnwritable(input.unwritable)
         return
       case 'probe':

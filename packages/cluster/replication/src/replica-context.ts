@@ -11,7 +11,7 @@ export interface ReplicaContext {
   readonly flushMode: FlushMode
   readonly lagTimeMaxUs: number
   readonly random: Random
-  readonly isHeld: (() => boolean) | undefined
+  readonly isHighWatermarkFrozen: (() => boolean) | undefined
   readonly log: LocalLog
   readonly clock: TickClock
   readonly out: Output

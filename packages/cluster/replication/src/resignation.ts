@@ -1,5 +1,5 @@
 import type { ReplicaContext } from './replica-context.ts'
-import type { FollowerSession } from './session.ts'
+import type { FollowerState } from './session.ts'
 
 /** A follower that reaches its leader connects again within this time. */
 const RECONNECT_US = 2_000_000
@@ -36,7 +36,7 @@ export class Resignation {
   }
 
   /** To be called at each tick while the ISR is too small. Returns the followers to offer the partition to, if that is due. */
-  tick(followers: readonly FollowerSession[], minInsyncReplicas: number): readonly number[] | null {
+  tick(followers: readonly FollowerState[], minInsyncReplicas: number): readonly number[] | null {
     if (this.shrunkAt === null) return null
     const { brokers, clock, log } = this.replica
     const passedUs = Math.min(clock.nowUs - this.lastUs, MAX_TICK_US)

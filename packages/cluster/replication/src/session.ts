@@ -14,7 +14,7 @@ export function newSession(random: Random): number {
  * What the leader knows of one follower in the current leader epoch. It is kept when the stream breaks: the follower still has what it
  * acknowledged until its process restarts, and a broken stream alone does not remove it from the ISR.
  */
-export class FollowerSession implements FollowerProgress {
+export class FollowerState implements FollowerProgress {
   readonly brokerId: number
   brokerEpoch = -1
   session = 0

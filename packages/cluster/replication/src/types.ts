@@ -18,13 +18,13 @@ export interface PartitionState {
    * The last leader epoch whose leader was elected from outside the ISR. Every later leader was in sync with the one before it, so each of them has
    * what was acknowledged since that epoch. All of them may lack older records, if the log of that first leader was an outdated copy.
    */
-  readonly lineEpoch: number
+  readonly lastNonIsrElectionEpoch: number
   /** Records of these leader epochs may be lost: an unclean election accepted that. */
   readonly lostEpochs: EpochRange
   /** The exceptions within `lostEpochs`. */
   readonly keptEpochs?: readonly EpochRange[]
   /** From this leader epoch on the leaders descend from an older copy, and other replicas may have more; 0 if they don't. */
-  readonly suspectEpoch?: number
+  readonly staleLeaderEpoch?: number
   /** The end of the remote tier, and the leader epoch of its last record. Every leader's log agrees with it. */
   readonly uploaded?: { readonly endOffset: number; readonly lastEpoch: number } | null
   /** Already capped to the number of replicas. */
@@ -83,7 +83,7 @@ export interface PartitionConfig {
   /** Generates the session numbers: 53 random bits, so that sessions of all partitions of a node differ. */
   readonly random: Random
   /** While this is true, a leader does not advance its high watermark. The input `released` must follow. */
-  readonly isHeld?: () => boolean
+  readonly isHighWatermarkFrozen?: () => boolean
 }
 
 export interface AlterPartition {
@@ -223,10 +223,10 @@ export type PartitionInput =
   | { readonly kind: 'peerLost'; readonly peer: number }
   | { readonly kind: 'alterReply'; readonly requestId: number; readonly result: AlterResult }
   /** This replica's disk cannot accept records, or can again. Meanwhile a follower stays out of the ISR; a leader is replaced by the controller. */
-  | { readonly kind: 'unfit'; readonly unwritable: boolean }
+  | { readonly kind: 'writabilityChanged'; readonly unwritable: boolean }
   /** A follower whose disk is full compares its log with the leader's and adopts its log start, which may free space. */
   | { readonly kind: 'probe' }
-  /** `PartitionConfig.isHeld` is no longer true. */
+  /** `PartitionConfig.isHighWatermarkFrozen` is no longer true. */
   | { readonly kind: 'released' }
   | { readonly kind: 'tick'; readonly nowUs: number }
 

@@ -15,7 +15,7 @@ const STATE: PartitionState = {
   leaderEpoch: 9,
   partitionEpoch: 0,
   uncleanlyElected: false,
-  lineEpoch: 0,
+  lastNonIsrElectionEpoch: 0,
   lostEpochs: { from: 0, to: 0 },
   minInsyncReplicas: 1,
 }
@@ -232,7 +232,7 @@ describe('a follower of an older copy', () => {
       const history = Array.from({ length: 8 }, () => draw.between(1, 4)).sort((a, b) => a - b)
       const [led, own] = [copyOf(history, draw), copyOf(history, draw)]
       const isNewer = ((own.at(-1) as number) - (led.at(-1) as number) || own.length - led.length) > 0
-      const state = { suspectEpoch: 7, lineEpoch: draw.between(7, 9) }
+      const state = { staleLeaderEpoch: 7, lastNonIsrElectionEpoch: draw.between(7, 9) }
       const meanwhile = draw.chance(50) ? [7] : []
       const pair = new Pair([logOf([...led, ...meanwhile]), logOf(own)], state, draw.between(0, own.length - 1))
       pair.exchange(Infinity)
@@ -242,21 +242,25 @@ describe('a follower of an older copy', () => {
   })
 
   it('defends records of epochs that lie between two losses', () => {
-    const state = { lineEpoch: 9, lostEpochs: { from: 0, to: 9 }, keptEpochs: [{ from: 2, to: 7 }] }
+    const state = { lastNonIsrElectionEpoch: 9, lostEpochs: { from: 0, to: 9 }, keptEpochs: [{ from: 2, to: 7 }] }
     const pair = new Pair([logOf([3]), logOf([3, 3])], state, 2)
     pair.exchange(0)
     expect(pair.verdict).toBe('reported')
   })
 
   it('does not overrule the leader that has replaced it, with overruled records that it has committed itself', () => {
-    const pair = new Pair([logOf([1, 2]), logOf([1, 1])], { lineEpoch: 9, lostEpochs: { from: 7, to: 9 } }, 2)
+    const pair = new Pair(
+      [logOf([1, 2]), logOf([1, 1])],
+      { lastNonIsrElectionEpoch: 9, lostEpochs: { from: 7, to: 9 } },
+      2,
+    )
     pair.exchange(0)
     expect(pair.verdict).toBe('quarantined')
   })
 })
 
 describe('a follower whose records have all expired', () => {
-  const unclean = { uncleanlyElected: true, lineEpoch: 9, lostEpochs: { from: 0, to: 9 } }
+  const unclean = { uncleanlyElected: true, lastNonIsrElectionEpoch: 9, lostEpochs: { from: 0, to: 9 } }
   const emptyAt = (offset: number): ModelLog => {
     const log = new ModelLog()
     log.restart(offset)
@@ -266,7 +270,7 @@ describe('a follower whose records have all expired', () => {
   it.each([
     ['an uncleanly elected leader that is behind it', unclean, 5],
     ['an uncleanly elected leader that has passed it', unclean, 2],
-    ['an older copy that has passed it', { suspectEpoch: 7, lineEpoch: 7 }, 2],
+    ['an older copy that has passed it', { staleLeaderEpoch: 7, lastNonIsrElectionEpoch: 7 }, 2],
   ])('copies the whole log of %s', (_, state, offset) => {
     const pair = new Pair([logOf([1, 7, 7]), emptyAt(offset)], state)
     pair.exchange(Infinity)

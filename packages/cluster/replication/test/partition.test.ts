@@ -23,7 +23,7 @@ const STATE: PartitionState = {
   leaderEpoch: 4,
   partitionEpoch: 9,
   uncleanlyElected: false,
-  lineEpoch: 0,
+  lastNonIsrElectionEpoch: 0,
   lostEpochs: { from: 0, to: 0 },
   minInsyncReplicas: 1,
 }
@@ -33,7 +33,12 @@ interface Made {
   readonly log: ModelLog
 }
 
-function make(brokerId: number, log = new ModelLog(), flushMode: FlushMode = 'fsync', isHeld = () => false): Made {
+function make(
+  brokerId: number,
+  log = new ModelLog(),
+  flushMode: FlushMode = 'fsync',
+  isHighWatermarkFrozen = () => false,
+): Made {
   const machine = createPartition(
     { brokerId, brokerEpoch: 100 + brokerId, topicId: 'AAAAAAAAAAAAAAAAAAAAAg', partition: 0 },
     {
@@ -45,7 +50,7 @@ function make(brokerId: number, log = new ModelLog(), flushMode: FlushMode = 'fs
       generation: log.generation,
     },
     log,
-    { flushMode, isHeld, lagTimeMaxUs: 10_000_000, random: new SeededRandom(`${brokerId}`) },
+    { flushMode, isHighWatermarkFrozen, lagTimeMaxUs: 10_000_000, random: new SeededRandom(`${brokerId}`) },
   )
   machine.step({ kind: 'tick', nowUs: 0 })
   return { machine, log }
@@ -379,7 +384,11 @@ describe('a follower', () => {
     const missing = { leaderEpoch: 4, from: 1, to: 2, writtenEpoch: 2 }
 
     it('keeps its log if a leader was elected from outside the ISR after they were written', () => {
-      expect(diverge({ lineEpoch: 3 })).toMatchObject({ missingAtLeader: missing, quarantine: null, truncateTo: null })
+      expect(diverge({ lastNonIsrElectionEpoch: 3 })).toMatchObject({
+        missingAtLeader: missing,
+        quarantine: null,
+        truncateTo: null,
+      })
     })
 
     it('keeps its log if it is in the ISR or the ELR', () => {
@@ -388,7 +397,7 @@ describe('a follower', () => {
     })
 
     it('quarantines its log if the leader was in sync with the leader that wrote them', () => {
-      const output = diverge({ lineEpoch: 2 })
+      const output = diverge({ lastNonIsrElectionEpoch: 2 })
       expect(output).toMatchObject({ missingAtLeader: null, truncateTo: null })
       expect(output.quarantine).toBe(
         "leader 1 does not have the acknowledged records at offsets 1 to 1; this replica's copy is outdated or damaged",
@@ -397,12 +406,14 @@ describe('a follower', () => {
 
     it('truncates records that an unclean election gave up, and quarantines records that an outdated leader had acknowledged', () => {
       const lostEpochs = { from: 0, to: 4 }
-      expect(diverge({ lineEpoch: 4, lostEpochs, uncleanlyElected: true }).truncateTo).toBe(1)
-      expect(diverge({ lineEpoch: 4, lostEpochs }).quarantine).toMatch(/whose loss an unclean election accepted/)
+      expect(diverge({ lastNonIsrElectionEpoch: 4, lostEpochs, uncleanlyElected: true }).truncateTo).toBe(1)
+      expect(diverge({ lastNonIsrElectionEpoch: 4, lostEpochs }).quarantine).toMatch(
+        /whose loss an unclean election accepted/,
+      )
     })
 
     it('keeps records that were acknowledged after an unclean election', () => {
-      const state = { lineEpoch: 4, lostEpochs: { from: 0, to: 2 }, uncleanlyElected: true }
+      const state = { lastNonIsrElectionEpoch: 4, lostEpochs: { from: 0, to: 2 }, uncleanlyElected: true }
       expect(diverge(state)).toMatchObject({ missingAtLeader: missing, truncateTo: null })
     })
   })
@@ -431,10 +442,10 @@ describe('a follower', () => {
 
   it('stops following when its disk takes no records, and follows again when it does', () => {
     const { machine } = accepted()
-    expect(only(machine.step({ kind: 'unfit', unwritable: true }).send).kind).toBe('unfollow')
+    expect(only(machine.step({ kind: 'writabilityChanged', unwritable: true }).send).kind).toBe('unfollow')
     expect(machine.step({ kind: 'peerOpened', peer: 1 }).send).toEqual([])
     expect(machine.step({ kind: 'tick', nowUs: 9_000_000 }).send).toEqual([])
-    expect(only(machine.step({ kind: 'unfit', unwritable: false }).send).kind).toBe('follow')
+    expect(only(machine.step({ kind: 'writabilityChanged', unwritable: false }).send).kind).toBe('follow')
   })
 
   it('refuses the follow of another broker', () => {
@@ -583,7 +594,7 @@ describe('a log that ends at the log start of its leader', () => {
 
 describe('a follower with records that a suspect leader lacks', () => {
   const diverge = (state: Partial<PartitionState>): PartitionOutput =>
-    respond(logWith([2, 2]), { suspectEpoch: 4, lineEpoch: 4, ...state }, (session) => ({
+    respond(logWith([2, 2]), { staleLeaderEpoch: 4, lastNonIsrElectionEpoch: 4, ...state }, (session) => ({
       kind: 'diverging',
       session,
       epoch: 2,
@@ -600,7 +611,7 @@ describe('a follower with records that a suspect leader lacks', () => {
   })
 
   it('truncates them if a suspect leader wrote them', () => {
-    expect(diverge({ suspectEpoch: 2 }).truncateTo).toBe(1)
+    expect(diverge({ staleLeaderEpoch: 2 }).truncateTo).toBe(1)
   })
 
   it.each([
@@ -615,7 +626,7 @@ describe('a probe', () => {
   it('compares the log of a follower with a full disk, and acknowledges nothing', () => {
     const { machine } = accepted()
     expect(machine.step({ kind: 'probe' }).send).toEqual([])
-    machine.step({ kind: 'unfit', unwritable: true })
+    machine.step({ kind: 'writabilityChanged', unwritable: true })
     const probe = only(machine.step({ kind: 'probe' }).send)
     expect(probe).toMatchObject({ kind: 'follow', isProbe: true })
     expect(refusals(receive(machine, acceptedFrom(0)(probe.session)).send)).toEqual(['unfollow'])
@@ -830,13 +841,13 @@ describe('the high watermark', () => {
   })
 
   it('of a sole replica in page-cache mode moves with each append, unless it is held', () => {
-    let isHeld = false
-    const { machine } = make(1, new ModelLog(), 'pagecache', () => isHeld)
+    let isHighWatermarkFrozen = false
+    const { machine } = make(1, new ModelLog(), 'pagecache', () => isHighWatermarkFrozen)
     machine.step(metadata({ isr: [1] }))
     expect(machine.step({ kind: 'appended', endOffset: 1, generation: 0 }).highWatermark).toBe(1)
-    isHeld = true
+    isHighWatermarkFrozen = true
     expect(machine.step({ kind: 'appended', endOffset: 2, generation: 0 }).highWatermark).toBe(1)
-    isHeld = false
+    isHighWatermarkFrozen = false
     expect(machine.step({ kind: 'released' }).highWatermark).toBe(2)
   })
 })

@@ -84,8 +84,8 @@ export class Scenario {
       this.node(id).log.advanceLogStart(Number(to))
       this.node(id).step({ kind: 'logStart', offset: Number(to) })
     },
-    unfit: ([id = '']) => this.node(id).step({ kind: 'unfit', unwritable: true }),
-    fit: ([id = '']) => this.node(id).step({ kind: 'unfit', unwritable: false }),
+    unwritable: ([id = '']) => this.node(id).step({ kind: 'writabilityChanged', unwritable: true }),
+    writable: ([id = '']) => this.node(id).step({ kind: 'writabilityChanged', unwritable: false }),
     logs: () => this.reportLogs(),
     status: ([id]) => this.reportStatus(id === undefined ? [...this.nodes.keys()] : ids(id)),
   }
@@ -117,7 +117,7 @@ export class Scenario {
       leaderEpoch: 0,
       partitionEpoch: 0,
       uncleanlyElected: false,
-      lineEpoch: 0,
+      lastNonIsrElectionEpoch: 0,
       lostEpochs: { from: 0, to: 0 },
       minInsyncReplicas: Number(given['min'] ?? '1'),
     }
@@ -187,7 +187,7 @@ export class Scenario {
         isr: given['isr'] === undefined ? state.isr : ids(given['isr']),
         elr: ids(given['elr'] ?? ''),
         uncleanlyElected: unclean,
-        lineEpoch: unclean || words.includes('outsider') ? leaderEpoch : state.lineEpoch,
+        lastNonIsrElectionEpoch: unclean || words.includes('outsider') ? leaderEpoch : state.lastNonIsrElectionEpoch,
         lostEpochs: unclean ? { from: 0, to: leaderEpoch } : to > 0 ? { from, to } : state.lostEpochs,
       },
       given['told'],

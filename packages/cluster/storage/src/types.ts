@@ -213,7 +213,7 @@ export interface PartitionLog extends CompactedLog {
    */
   truncate(offset: number): void
   /** Removes all records and continues at `offset`. A follower does this if its leader's log start is above its own end. */
-  restart(offset: number): void
+  truncateFullyAt(offset: number): void
   /** Moves `logStart` up (DeleteRecords, or the leader's log start). Removes whole segments below it; if they are many, most of them in the background. */
   advanceLogStart(offset: number): void
   /** The largest known epoch at or below `epoch`, and its end offset; null if there is none. */

@@ -393,7 +393,7 @@ export class Scenario {
     const offset = isCached ? above + 1 : [first, this.random.below(3) * 20, above][this.random.below(3)]!
     this.epoch++
     this.record(`at ${offset}`)
-    if (!this.tried(() => this.log.restart(offset))) return
+    if (!this.tried(() => this.log.truncateFullyAt(offset))) return
     this.model.restart(offset)
     if (isCached) this.opened.world.until(() => this.reports.generation === this.log.generation)
     if (this.random.chance(50)) return

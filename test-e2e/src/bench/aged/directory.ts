@@ -100,11 +100,11 @@ const UNCHANGED = {
   replicas: null,
   addingReplicas: null,
   removingReplicas: null,
-  lineEpoch: -1,
+  lastNonIsrElectionEpoch: -1,
   lostFromEpoch: -1,
   lostToEpoch: -1,
   keptEpochs: [],
-  suspectEpoch: 0,
+  staleLeaderEpoch: 0,
   uncompared: [],
   rebuilding: [],
 }

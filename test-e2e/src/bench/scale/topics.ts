@@ -4,6 +4,8 @@ import { SeededRandom } from '@millrace/runtime'
 import { RACKS, type StubBroker } from './stub-broker.ts'
 
 const RECORDS_PER_ENTRY = 2000
+/** The commits that `--before` measures can have these names for two fields. */
+const FORMER_FIELDS = { lineEpoch: 0, suspectEpoch: 0 }
 
 /**
  * The entries that create the topics of a cluster, the same for every commit. The brokers lead in turn, and each follower is a random broker
@@ -51,13 +53,14 @@ function partitionRecord(topicId: Uuid, partition: number, brokers: readonly Stu
       leaderEpoch: 0,
       partitionEpoch: 0,
       leaderRecovery: 0,
-      lineEpoch: 0,
+      lastNonIsrElectionEpoch: 0,
       lostFromEpoch: 0,
       lostToEpoch: 0,
       keptEpochs: [],
-      suspectEpoch: 0,
+      staleLeaderEpoch: 0,
       uncompared: [],
       rebuilding: [],
+      ...FORMER_FIELDS,
     },
   }
 }

@@ -66,7 +66,7 @@ export class FollowerAppends {
 
   /** Whether it will try to write at the end of this turn. */
   get isWriteDue(): boolean {
-    return this.hasStaged && !this.log.held
+    return this.hasStaged && !this.log.appendsBlocked
   }
 
   /** Checks and stages the batches of a message. Returns what is wrong with them, or null. */
@@ -123,9 +123,9 @@ export class FollowerAppends {
   /** Writes what is staged, unless the state machine finds that it does not continue this log. */
   write(): void {
     const { replica, deps, staged } = this
-    if (staged !== null && !this.log.held && this.mayWrite(staged))
+    if (staged !== null && !this.log.appendsBlocked && this.mayWrite(staged))
       this.log.adoptCompaction(staged.compactedEnd, staged.from.leaderEpoch)
-    if (this.log.held) return
+    if (this.log.appendsBlocked) return
     this.staged = null
     if (staged === null || replica.outOfService !== ErrorCode.NONE) return
     const { baseOffset, lastEpoch, highWatermark, logStart, batches, bytes } = staged
@@ -156,7 +156,7 @@ export class FollowerAppends {
     const wasEmpty = from === log.logStart
     this.drop()
     const done = this.log.change(() => {
-      if (restartAt !== null) log.restart(restartAt)
+      if (restartAt !== null) log.truncateFullyAt(restartAt)
       else if (truncateTo !== null) log.truncate(truncateTo)
     })
     if (!done) return false

@@ -11,7 +11,7 @@ export interface GuardedLogOwner {
   failed(error: IoError): void
   /** This log is damaged, its disk is not. */
   quarantined(reason: string): void
-  /** Appends are possible again, after `held` was true. */
+  /** Appends are possible again, after `appendsBlocked` was true. */
   released(): void
 }
 
@@ -37,13 +37,13 @@ export class GuardedLog {
   }
 
   /** Nothing may be appended until `released` is called. */
-  get held(): boolean {
+  get appendsBlocked(): boolean {
     return this.holds > 0
   }
 
   /** Returns false if nothing was written. `writeThrough` is that of `PartitionLog.append`. */
   tryAppend(batches: readonly Uint8Array[], nowMs: number, writeThrough = false): boolean {
-    assert(!this.held, 'an append overtakes a checkpoint that must be on disk first')
+    assert(!this.appendsBlocked, 'an append overtakes a checkpoint that must be on disk first')
     this.writtenMs = nowMs
     return this.write(() => this.log.append(batches, nowMs, writeThrough))
   }
@@ -115,7 +115,7 @@ export class GuardedLog {
 
   /**
    * Updates the compaction mark for batches from the leader of `epoch`, which may lack records in favor of later ones below `endOffset`.
-   * The log is held meanwhile. A log that was emptied drops the mark of its former records.
+   * Appends are blocked meanwhile. A log that was emptied drops the mark of its former records.
    */
   adoptCompaction(endOffset: number, epoch: number): void {
     const { log } = this
@@ -136,7 +136,7 @@ export class GuardedLog {
   }
 
   private release(error: IoError | null): void {
-    assert(this.held, 'a log is released that is not held')
+    assert(this.appendsBlocked, 'a log is released whose appends are not blocked')
     this.holds--
     if (error !== null) this.owner.failed(error)
     else if (this.holds === 0) this.owner.released()

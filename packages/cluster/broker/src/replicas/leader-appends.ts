@@ -128,7 +128,7 @@ export class LeaderAppends implements ProducedBatches {
   /** Writes what is staged, then has it sent to the followers, and acknowledges acks=1. */
   write(): void {
     const { queue, replica, deps } = this
-    if (queue.stagedCount === 0 || this.log.held) return
+    if (queue.stagedCount === 0 || this.log.appendsBlocked) return
     if (this.mustWait) return this.delay()
     const error = replica.leaderError()
     if (error !== ErrorCode.NONE) return this.failStaged(error)

@@ -96,7 +96,7 @@ export class MirrorAppends implements CopiedLog, LoadedLog {
     if (error !== ErrorCode.NONE) return error
     if (!isAllowed) return ErrorCode.POLICY_VIOLATION
     if (replica.unwritable || replica.directory.unwritableReason !== null) return ErrorCode.KAFKA_STORAGE_ERROR
-    const isBusy = this.log.held || replica.directory.overloaded || replica.log.truncating
+    const isBusy = this.log.appendsBlocked || replica.directory.overloaded || replica.log.truncating
     return isBusy ? ErrorCode.REQUEST_TIMED_OUT : ErrorCode.NONE
   }
 }

@@ -15,7 +15,17 @@ export function partitionState(
   minInsyncReplicas: number,
   head: TierHead | null = null,
 ): PartitionState {
-  const { replicas, isr, elr, leader, leaderEpoch, partitionEpoch, lineEpoch, keptEpochs, suspectEpoch } = image
+  const {
+    replicas,
+    isr,
+    elr,
+    leader,
+    leaderEpoch,
+    partitionEpoch,
+    lastNonIsrElectionEpoch,
+    keptEpochs,
+    staleLeaderEpoch,
+  } = image
   const uncleanlyElected = image.leaderRecovery === 'recovering'
   // Metadata of older versions doesn't name the epochs that an unclean election lost: then it may be all of them.
   const isUnknown = uncleanlyElected && image.lostToEpoch === 0
@@ -28,10 +38,10 @@ export function partitionState(
     leaderEpoch,
     partitionEpoch,
     uncleanlyElected,
-    lineEpoch,
+    lastNonIsrElectionEpoch,
     lostEpochs,
     keptEpochs,
-    suspectEpoch,
+    staleLeaderEpoch,
     uploaded: head,
     minInsyncReplicas: neededInSync(image, minInsyncReplicas),
   }
@@ -82,5 +92,5 @@ export function assignedDirectory({ replicas, directories }: PartitionImage, nod
 /** Whether this broker's replica was restored from a backup. A new stamp clears the directory's mark, but the partition remembers it. */
 export function isStaleCopy(image: PartitionImage, nodeId: number, { brokers }: ClusterImage): boolean {
   const isOutdated = brokers.get(nodeId)?.outdated.includes(assignedDirectory(image, nodeId) ?? '') === true
-  return isOutdated || (image.suspectEpoch > 0 && image.rebuilding.includes(nodeId))
+  return isOutdated || (image.staleLeaderEpoch > 0 && image.rebuilding.includes(nodeId))
 }

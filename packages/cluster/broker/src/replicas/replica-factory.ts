@@ -49,7 +49,7 @@ export class ReplicaFactory {
         flushMode: config.flushMode,
         lagTimeMaxUs: config.replicaLagTimeMaxMs * 1000,
         random: deps.world.random,
-        isHeld: (): boolean => replica.pin?.hold.isActive === true,
+        isHighWatermarkFrozen: (): boolean => replica.pin?.hold.isActive === true,
       },
     )
     const replica = new BrokerReplica({ deps, owner, image, directory, log, machine, settings })

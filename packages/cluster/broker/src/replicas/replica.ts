@@ -57,7 +57,7 @@ export interface ReplicaDeps extends LeaderAppendsDeps, FollowerAppendsDeps, Tra
 }
 
 /** A follower's session with this leader. */
-export interface FollowerSession {
+export interface FollowerSender {
   readonly session: number
   readonly brokerId: number
   /** The log has more to send. */
@@ -122,7 +122,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   /** Batches from the leader, while this replica follows. */
   readonly replicated: FollowerAppends
   /** The followers of this leader. */
-  readonly sessions: FollowerSession[] = []
+  readonly sessions: FollowerSender[] = []
   image: PartitionImage
   settings: TopicSettings
   tierHead: TierHead | null = null
@@ -146,7 +146,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   private knownWatermark: number
   private knownLogStart: number
   private knownEpoch = -1
-  private ended: ErrorCode = ErrorCode.NONE
+  private endError: ErrorCode = ErrorCode.NONE
 
   constructor({ deps, owner, image, directory, log, machine, settings }: ReplicaInit) {
     this.deps = deps
@@ -189,7 +189,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
 
   /** Why the replica is out of service, or NONE. */
   get outOfService(): ErrorCode {
-    return this.ended
+    return this.endError
   }
 
   // Requests of clients.
@@ -270,13 +270,13 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   }
 
   serviceError(): ErrorCode {
-    return this.deps.membership.serving() ? this.ended : ErrorCode.NOT_LEADER_OR_FOLLOWER
+    return this.deps.membership.serving() ? this.endError : ErrorCode.NOT_LEADER_OR_FOLLOWER
   }
 
   // Events of the broker and the log.
 
   step(input: PartitionInput): void {
-    if (this.ended !== ErrorCode.NONE) return
+    if (this.endError !== ErrorCode.NONE) return
     if (this.dueTicks === 0) this.deps.ticks.wake(this)
     this.dueTicks = BUSY_TICKS
     this.applyOutput(this.machine.step(input))
@@ -284,11 +284,11 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
 
   /** An input that the state machine has had before. It changes nothing, so the replica stays idle. */
   repeat(input: PartitionInput): void {
-    if (this.ended === ErrorCode.NONE) this.applyOutput(this.machine.step(input))
+    if (this.endError === ErrorCode.NONE) this.applyOutput(this.machine.step(input))
   }
 
   tick(nowUs: number): void {
-    if (this.ended !== ErrorCode.NONE) return
+    if (this.endError !== ErrorCode.NONE) return
     if (this.dueTicks > 0) this.dueTicks--
     this.applyOutput(this.machine.step({ kind: 'tick', nowUs }))
   }
@@ -304,7 +304,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
       this.beginEpoch(this.machine.leaderEpoch)
     // Followers adopt the log start from their leader, once their logs are compared.
     const deletedEnd = this.machine.role === 'leader' ? this.deletedEnd : 0
-    if (deletedEnd > this.log.logStart && this.ended === ErrorCode.NONE) this.moveLogStart(deletedEnd)
+    if (deletedEnd > this.log.logStart && this.endError === ErrorCode.NONE) this.moveLogStart(deletedEnd)
     this.deps.roleChanged(this)
     if (this.machine.role !== 'leader') this.produced.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     this.closeStaleSessions()
@@ -364,7 +364,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
 
   /** Drops the deleted segments that a pin has kept. */
   dropUnpinned(): void {
-    if (this.ended === ErrorCode.NONE) this.guardedLog.change(() => this.log.advanceLogStart(this.log.logStart))
+    if (this.endError === ErrorCode.NONE) this.guardedLog.change(() => this.log.advanceLogStart(this.log.logStart))
   }
 
   purged(endOffset: number): void {
@@ -373,7 +373,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   }
 
   quarantined(reason: string): void {
-    if (this.ended === ErrorCode.NONE) this.owner.quarantine(this, reason, this.machine.role === 'follower')
+    if (this.endError === ErrorCode.NONE) this.owner.quarantine(this, reason, this.machine.role === 'follower')
   }
 
   handleLeaderMessage(from: number, message: FromLeader): void {
@@ -383,7 +383,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   }
 
   applyRetention(nowMs: number, correctTimestamp?: (timestampMs: number) => number): void {
-    if (this.ended !== ErrorCode.NONE) return
+    if (this.endError !== ErrorCode.NONE) return
     const before = this.log.logStart
     const options = {
       correctTimestamp,
@@ -403,20 +403,20 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
 
   /** Expires producers that have written nothing for `expirationMs`. Returns true if there are so many that it must be called again. */
   expireProducers(nowMs: number, expirationMs: number): boolean {
-    return this.ended === ErrorCode.NONE && this.producers.expireSome(nowMs, expirationMs)
+    return this.endError === ErrorCode.NONE && this.producers.expireSome(nowMs, expirationMs)
   }
 
   setUnwritable(unwritable: boolean): void {
     if (unwritable === this.unwritable) return
     this.unwritable = unwritable
-    this.step({ kind: 'unfit', unwritable })
+    this.step({ kind: 'writabilityChanged', unwritable })
   }
 
   /** Takes this object out of service permanently. All waiting requests fail with `error`. */
   end(error: ErrorCode): void {
-    if (this.ended !== ErrorCode.NONE) return
+    if (this.endError !== ErrorCode.NONE) return
     assert(error !== ErrorCode.NONE, 'a replica ends without an error for its clients')
-    this.ended = error
+    this.endError = error
     this.deps.ticks.remove(this)
     this.replicated.drop()
     this.produced.failAll(error)
@@ -448,7 +448,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   }
 
   checkInvariants(): void {
-    if (this.ended !== ErrorCode.NONE) return
+    if (this.endError !== ErrorCode.NONE) return
     const { role, highWatermark } = this.machine
     assert(highWatermark === this.knownWatermark, 'the high watermark moved, and waiting clients were not notified')
     if (role === 'leader') {

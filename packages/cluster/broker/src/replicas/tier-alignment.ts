@@ -73,7 +73,7 @@ export class TierAlignment {
 
 function restart(log: PartitionLog, offset: number): boolean {
   try {
-    log.restart(offset)
+    log.truncateFullyAt(offset)
     return true
   } catch (error) {
     if (error instanceof IoError) return false

@@ -1,5 +1,5 @@
 import type { LogSlice } from '@millrace/storage'
-import type { BrokerReplica, FollowerSession } from '../replicas/replica.ts'
+import type { BrokerReplica, FollowerSender } from '../replicas/replica.ts'
 
 interface Sent {
   readonly endOffset: number
@@ -18,7 +18,7 @@ export interface SessionStream {
  * What one follower of one partition was sent, and gets next. The position only moves forward, so nothing is skipped or sent twice when
  * the follower has caught up and gets new records from memory instead of old ones from disk.
  */
-export class SendSession implements FollowerSession {
+export class SendSession implements FollowerSender {
   readonly replica: BrokerReplica
   readonly stream: SessionStream
   readonly brokerId: number

@@ -44,7 +44,12 @@ export interface Leadership {
 export function followEpoch(leadership: Leadership): void {
   const { deps, key, replica, leaderEpoch } = leadership
   const partition = deps.image.topics.get(key.topicId)?.partitions[key.partition]
-  if (partition === undefined || partition.leaderEpoch === leaderEpoch || partition.lineEpoch > leaderEpoch) return
+  if (
+    partition === undefined ||
+    partition.leaderEpoch === leaderEpoch ||
+    partition.lastNonIsrElectionEpoch > leaderEpoch
+  )
+    return
   if (replica.earliestOffset(leaderEpoch + 1).error === ErrorCode.NONE) leadership.leaderEpoch++
 }
 

@@ -76,7 +76,7 @@ describe.each(['fsync', 'pagecache'] as const)('in %s mode', (flushMode) => {
     expect([await move('/data'), await settled()]).toEqual([0, ['/data']])
     await restart([])
     expect(await read()).toBe(records)
-    expect(cluster.controller.partition('t')).toMatchObject({ isr: [1], suspectEpoch: 0, lostToEpoch: 0 })
+    expect(cluster.controller.partition('t')).toMatchObject({ isr: [1], staleLeaderEpoch: 0, lostToEpoch: 0 })
     const restarts = cluster.controller.received.filter((frame) => frame.kind === 'register').slice(2)
     expect(restarts.map(({ previousBrokerEpoch }) => previousBrokerEpoch >= 0)).toEqual([true, true])
   })

@@ -74,7 +74,7 @@ export class FakeReplica {
   revision = 0
   leaderEpoch = 0
   /** The epoch of the last unclean election. */
-  lineEpoch = 0
+  lastNonIsrElectionEpoch = 0
   isLeader = false
   readonly watchers = new Set<() => void>()
   private readonly log: FakeLog

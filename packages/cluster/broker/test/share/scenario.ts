@@ -97,7 +97,7 @@ export class Scenario {
     elect: ([id, kind]) => {
       const broker = this.broker(id)
       this.rig.elect(broker)
-      if (kind === 'unclean') broker.replica.lineEpoch = broker.replica.leaderEpoch
+      if (kind === 'unclean') broker.replica.lastNonIsrElectionEpoch = broker.replica.leaderEpoch
     },
     depose: ([id]) => this.rig.depose(this.broker(id)),
     pause: ([seconds = '']) => this.rig.world.time.sleep(Number.parseInt(seconds) * 1000),

@@ -52,13 +52,13 @@ function validateJoin(
   reconciler: GroupReconciler,
   { memberId, groupInstanceId, protocolType, protocols }: JoinGroup,
 ): ErrorCode {
-  const { durable, context } = reconciler
-  const { members, staticMembers } = durable
+  const { replayed, context } = reconciler
+  const { members, staticMembers } = replayed
   const holder = groupInstanceId === null ? undefined : staticMembers.get(groupInstanceId)
   const exists = members.has(memberId) || holder !== undefined
   if (!exists && members.size >= context.config.consumer.maxSize) return ErrorCode.GROUP_MAX_SIZE_REACHED
   const names = protocols.map(({ name }) => name)
-  if (protocolType !== CONSUMER_PROTOCOL || !durable.supportsOneOf(names, members.get(holder ?? memberId) ?? null))
+  if (protocolType !== CONSUMER_PROTOCOL || !replayed.supportsOneOf(names, members.get(holder ?? memberId) ?? null))
     return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
   if (groupInstanceId === null || memberId === '' || holder === memberId) return ErrorCode.NONE
   return holder === undefined ? ErrorCode.UNKNOWN_MEMBER_ID : ErrorCode.FENCED_INSTANCE_ID
@@ -71,7 +71,7 @@ function addOrUpdate(
   { id, subscription }: { readonly id: string; readonly subscription: Subscription },
   call: CallContext,
 ): Member {
-  const { members, staticMembers } = reconciler.durable
+  const { members, staticMembers } = reconciler.replayed
   const { groupInstanceId, clientId } = request
   const replaced = groupInstanceId === null ? undefined : staticMembers.get(groupInstanceId)
   if (replaced !== undefined && replaced !== id) reconciler.replace(replaced, id, call.out)
@@ -124,7 +124,7 @@ function syncOutcome(reconciler: GroupReconciler, request: SyncGroup, { nowMs }:
     (protocolType !== null && protocolType !== CONSUMER_PROTOCOL) ||
     (protocolName !== null && protocolName !== protocol?.name)
   if (isOther) return syncFailed(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
-  if (member.current.memberEpoch < reconciler.durable.targetEpoch && !member.isRevoking) {
+  if (member.current.memberEpoch < reconciler.replayed.targetEpoch && !member.isRevoking) {
     expectRejoin(reconciler, member, nowMs)
     return syncFailed(ErrorCode.REBALANCE_IN_PROGRESS)
   }
@@ -158,7 +158,7 @@ function heartbeatOutcome(reconciler: GroupReconciler, request: Heartbeat, nowMs
 
 /** There is a newer target, the member must revoke partitions, or partitions have become free for it. */
 function hasToRejoin(reconciler: GroupReconciler, member: Member): boolean {
-  if (member.current.memberEpoch < reconciler.durable.targetEpoch || member.isRevoking) return true
+  if (member.current.memberEpoch < reconciler.replayed.targetEpoch || member.isRevoking) return true
   return member.current.state === MemberState.waiting && !reconciler.waitsForOthers(member)
 }
 
@@ -169,15 +169,15 @@ function expectRejoin(reconciler: GroupReconciler, member: Member, nowMs: number
 
 /** The classic member that sent the request, or the error when its id, instance id or generation is wrong. */
 function findMember(
-  { durable }: GroupReconciler,
+  { replayed }: GroupReconciler,
   { memberId, groupInstanceId, generation }: MemberIdentity,
 ): Member | ErrorCode {
   if (groupInstanceId !== null) {
-    const holder = durable.staticMembers.get(groupInstanceId)
+    const holder = replayed.staticMembers.get(groupInstanceId)
     if (holder === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
     if (holder !== memberId) return ErrorCode.FENCED_INSTANCE_ID
   }
-  const member = durable.members.get(memberId)
+  const member = replayed.members.get(memberId)
   if (member === undefined || !member.isClassic) return ErrorCode.UNKNOWN_MEMBER_ID
   return member.current.memberEpoch === generation ? member : ErrorCode.ILLEGAL_GENERATION
 }
@@ -198,12 +198,12 @@ export function leaveClassic(reconciler: GroupReconciler, request: LeaveGroup, c
 }
 
 function leavingMember(
-  { durable }: GroupReconciler,
+  { replayed }: GroupReconciler,
   memberId: string,
   groupInstanceId: string | null,
 ): Member | ErrorCode {
-  const holder = groupInstanceId === null ? memberId : durable.staticMembers.get(groupInstanceId)
-  const member = holder === undefined ? undefined : durable.members.get(holder)
+  const holder = groupInstanceId === null ? memberId : replayed.staticMembers.get(groupInstanceId)
+  const member = holder === undefined ? undefined : replayed.members.get(holder)
   if (member === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
   // Operators remove static members by instance id only.
   const isFenced = groupInstanceId !== null && memberId !== '' && memberId !== holder

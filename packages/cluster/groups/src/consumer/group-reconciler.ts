@@ -60,7 +60,7 @@ export class GroupReconciler {
   readonly groupId: string
   readonly context: ConsumerContext
   /** The state that the group's records build, including records that are not committed yet. */
-  readonly durable: ConsumerGroupState
+  readonly replayed: ConsumerGroupState
   readonly subscriptions: Subscriptions
   readonly history = new ConsumerRebalances()
   /** A lower bound for the next time at which `tick` has something to do. */
@@ -74,10 +74,10 @@ export class GroupReconciler {
   constructor(context: ConsumerContext, groupId: string) {
     this.context = context
     this.groupId = groupId
-    this.durable = new ConsumerGroupState((topic, partition, before) =>
+    this.replayed = new ConsumerGroupState((topic, partition, before) =>
       this.history.ownerChanged(topic, partition, this.memberIdentity(before)),
     )
-    this.subscriptions = new Subscriptions({ groupId, topics: context.topics, names: context.names }, this.durable)
+    this.subscriptions = new Subscriptions({ groupId, topics: context.topics, names: context.names }, this.replayed)
   }
 
   get times(): ConsumerTiming {
@@ -86,12 +86,12 @@ export class GroupReconciler {
   }
 
   get assignor(): AssignorName {
-    return preferredAssignor(this.durable, this.context.config.consumer.assignors)
+    return preferredAssignor(this.replayed, this.context.config.consumer.assignors)
   }
 
   /** Whether only classic members are left and the group may become a classic one. */
   get becomesClassic(): boolean {
-    const { members, consumers } = this.durable
+    const { members, consumers } = this.replayed
     const { maxSize, consumer } = this.context.config
     if (consumers > 0 || members.size === 0 || members.size > maxSize) return false
     if (consumer.migrationPolicy !== 'bidirectional' && consumer.migrationPolicy !== 'downgrade') return false
@@ -102,15 +102,15 @@ export class GroupReconciler {
 
   /** All partitions are assigned, and every member has reached its target. */
   get isStable(): boolean {
-    return !this.hasUnassigned && this.durable.state() === 'Stable'
+    return !this.hasUnassigned && this.replayed.state() === 'Stable'
   }
 
   // Members
 
   /** A new process takes over the instance id and the partitions of the old one. */
   replace(oldId: string, newId: string, out: GroupDecisionBuilder): void {
-    const old = this.durable.members.get(oldId) as Member
-    const target = this.durable.targets.get(oldId)
+    const old = this.replayed.members.get(oldId) as Member
+    const target = this.replayed.targets.get(oldId)
     const { metadata } = old
     for (const record of memberTombstones(this.memberKey(oldId))) out.record(record)
     this.subscriptions.permissions.forget(oldId)
@@ -123,7 +123,7 @@ export class GroupReconciler {
    */
   update({ memberId, metadata, isNew }: MemberUpdate, call: CallContext): void {
     const { nowMs, out } = call
-    const before = this.durable.members.get(memberId)?.metadata ?? null
+    const before = this.replayed.members.get(memberId)?.metadata ?? null
     const assignorBefore = this.assignor
     if (before === null || !sameMetadata(before, metadata))
       out.record({ name: 'consumerMember', key: this.memberKey(memberId), value: metadata })
@@ -162,7 +162,7 @@ export class GroupReconciler {
   private checkTopics(call: CallContext): void {
     if (!this.subscriptions.needsRefresh(call.out)) return
     const { detail, hasOtherPermissions } = this.subscriptions.refresh(call.nowMs, call.out)
-    const isSame = this.subscriptions.topics.hash() === this.durable.metadataHash
+    const isSame = this.subscriptions.topics.hash() === this.replayed.metadataHash
     if (isSame && !hasOtherPermissions) return
     const why = isSame ? 'the permissions of a member have changed' : detail
     this.recordCause({ reason: 'partitions-changed', memberId: '', clientId: '', detail: why }, call.nowMs)
@@ -175,12 +175,12 @@ export class GroupReconciler {
   }
 
   private get nextEpoch(): number {
-    return Math.max(this.durable.epoch, FIRST_EPOCH) + 1
+    return Math.max(this.replayed.epoch, FIRST_EPOCH) + 1
   }
 
   recordEpoch(epoch: number, out: GroupDecisionBuilder): void {
     const metadataHash = this.subscriptions.topics.hash()
-    const emptyMs = this.durable.members.size === 0 ? out.dateMs : -1
+    const emptyMs = this.replayed.members.size === 0 ? out.dateMs : -1
     out.record({ name: 'consumerGroup', key: { groupId: this.groupId }, value: { epoch, metadataHash, emptyMs } })
   }
 
@@ -189,32 +189,32 @@ export class GroupReconciler {
    * changes until then.
    */
   private updateTargetAssignment({ nowMs, out }: CallContext): void {
-    const { durable, groupId } = this
-    if (durable.epoch <= durable.targetEpoch || durable.members.size === 0) return
+    const { replayed, groupId } = this
+    if (replayed.epoch <= replayed.targetEpoch || replayed.members.size === 0) return
     const dueMs = this.assignmentDueMs
-    if (nowMs < dueMs && nowMs >= durable.targetMs && !this.hasHiddenTarget) {
+    if (nowMs < dueMs && nowMs >= replayed.targetMs && !this.hasHiddenTarget) {
       this.wakeAt(dueMs)
       return
     }
-    for (const [memberId, target] of changedTargets(durable, this.subscriptions, this.assignor))
+    for (const [memberId, target] of changedTargets(replayed, this.subscriptions, this.assignor))
       out.record(targetRecord(this.memberKey(memberId), target))
-    out.record({ name: 'targetMetadata', key: { groupId }, value: { epoch: durable.epoch, assignedMs: nowMs } })
+    out.record({ name: 'targetMetadata', key: { groupId }, value: { epoch: replayed.epoch, assignedMs: nowMs } })
     this.hasUnassigned = false
   }
 
   /** Whether a member's target has a topic that it may no longer describe. The next assignment must not wait then. */
   private get hasHiddenTarget(): boolean {
-    for (const { memberId, metadata } of this.durable.members.values())
+    for (const { memberId, metadata } of this.replayed.members.values())
       for (const name of metadata.hiddenTopics) {
         const id = this.subscriptions.topics.idOf(name)
-        if (id !== null && (this.durable.targets.get(memberId)?.get(id)?.length ?? 0) > 0) return true
+        if (id !== null && (this.replayed.targets.get(memberId)?.get(id)?.length ?? 0) > 0) return true
       }
     return false
   }
 
   private get assignmentDueMs(): number {
-    if (this.durable.targetEpoch === 0) return 0
-    return this.durable.targetMs + this.times.assignmentIntervalMs
+    if (this.replayed.targetEpoch === 0) return 0
+    return this.replayed.targetMs + this.times.assignmentIntervalMs
   }
 
   /**
@@ -222,11 +222,11 @@ export class GroupReconciler {
    * changed.
    */
   reconcileMember(member: Member, owned: readonly TopicPartitions[] | null, { nowMs, out }: CallContext): Reconciled {
-    const { durable } = this
+    const { replayed } = this
     const before = member.current
     const goal = {
-      epoch: durable.targetEpoch,
-      target: durable.targets.get(member.memberId) ?? NO_PARTITIONS,
+      epoch: replayed.targetEpoch,
+      target: replayed.targets.get(member.memberId) ?? NO_PARTITIONS,
       isFree: (topic: Uuid, partition: number) => this.isFreeFor(member, topic, partition),
     }
     const current = reconcile(before, goal, owned)
@@ -242,24 +242,24 @@ export class GroupReconciler {
   }
 
   private isFreeFor(member: Member, topic: Uuid, partition: number): boolean {
-    const owner = this.durable.owners.of(topic, partition)
+    const owner = this.replayed.owners.of(topic, partition)
     return owner === null || owner === member.memberId
   }
 
   /** Whether other members still own partitions that this member is to get. */
   waitsForOthers(member: Member): boolean {
-    for (const [topic, partitions] of this.durable.targets.get(member.memberId) ?? NO_PARTITIONS)
+    for (const [topic, partitions] of this.replayed.targets.get(member.memberId) ?? NO_PARTITIONS)
       if (partitions.some((partition) => !this.isFreeFor(member, topic, partition))) return true
     return false
   }
 
   private completeIfStable(nowMs: number, out: GroupDecisionBuilder): void {
     if (!this.history.inProgress) return
-    const state = this.durable.state()
+    const state = this.replayed.state()
     if (state !== 'Stable' && state !== 'Empty') return
     const rebalance = this.history.finish(
-      { groupId: this.groupId, generation: this.durable.epoch, members: this.durable.members.size, endedMs: nowMs },
-      (topic, partition) => this.memberIdentity(this.durable.owners.of(topic, partition)),
+      { groupId: this.groupId, generation: this.replayed.epoch, members: this.replayed.members.size, endedMs: nowMs },
+      (topic, partition) => this.memberIdentity(this.replayed.owners.of(topic, partition)),
     )
     if (rebalance !== null) out.rebalanced(rebalance)
   }
@@ -268,8 +268,8 @@ export class GroupReconciler {
 
   /** Starts all timeouts after the log was replayed. The topics may have changed in the meantime. */
   loaded(nowMs: number): void {
-    for (const member of this.durable.members.values()) this.restartTimers(member, nowMs)
-    if (this.durable.members.size > 0) this.dueMs = nowMs
+    for (const member of this.replayed.members.values()) this.restartTimers(member, nowMs)
+    if (this.replayed.members.size > 0) this.dueMs = nowMs
   }
 
   restartTimers(member: Member, nowMs: number): void {
@@ -293,7 +293,7 @@ export class GroupReconciler {
   tick(call: CallContext): void {
     const silent: Member[] = []
     const stuck: Member[] = []
-    for (const member of this.durable.members.values()) {
+    for (const member of this.replayed.members.values()) {
       if (member.sessionDueMs <= call.nowMs) silent.push(member)
       else if (member.dueMs <= call.nowMs) stuck.push(member)
     }
@@ -305,11 +305,11 @@ export class GroupReconciler {
   /** Checks for changed topics and assigns them. Does not expire any session. */
   topicsChanged(call: CallContext): void {
     this.dueMs = Number.POSITIVE_INFINITY
-    if (this.durable.members.size === 0 || this.becomesClassic) return
+    if (this.replayed.members.size === 0 || this.becomesClassic) return
     this.checkTopics(call)
     this.updateTargetAssignment(call)
     this.completeIfStable(call.nowMs, call.out)
-    for (const member of this.durable.members.values()) this.wakeAt(member.dueMs)
+    for (const member of this.replayed.members.values()) this.wakeAt(member.dueMs)
     if (this.subscriptions.isIncomplete) this.wakeAt(call.nowMs)
   }
 
@@ -318,7 +318,7 @@ export class GroupReconciler {
   }
 
   private memberIdentity(memberId: string | null): string | null {
-    return memberId === null ? null : (this.durable.members.get(memberId)?.identity ?? memberId)
+    return memberId === null ? null : (this.replayed.members.get(memberId)?.identity ?? memberId)
   }
 }
 

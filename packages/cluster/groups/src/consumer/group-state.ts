@@ -22,7 +22,7 @@ export type ConsumerRecord = RecordNamed<
 >
 
 /**
- * The durable state of a consumer group and the indexes derived from it. It changes only through records, whether they
+ * The replayed state of a consumer group and the indexes derived from it. It changes only through records, whether they
  * are new or replayed from the log.
  */
 export class ConsumerGroupState {

@@ -29,30 +29,30 @@ export class ConsumerGroup {
     this.reconciler = new GroupReconciler(context, groupId)
   }
 
-  get durable(): ConsumerGroupState {
-    return this.reconciler.durable
+  get replayed(): ConsumerGroupState {
+    return this.reconciler.replayed
   }
 
   /** False when the log has no records of the group (any more). */
   get exists(): boolean {
-    return this.durable.exists
+    return this.replayed.exists
   }
 
   get state(): GroupState {
-    return this.durable.state()
+    return this.replayed.state()
   }
 
   get generation(): number {
-    return this.durable.epoch
+    return this.replayed.epoch
   }
 
   get size(): number {
-    return this.durable.members.size
+    return this.replayed.members.size
   }
 
   get memberBytes(): number {
     let bytes = 0
-    for (const { metadata } of this.durable.members.values()) {
+    for (const { metadata } of this.replayed.members.values()) {
       bytes += protocolBytes(metadata.classic?.protocols ?? [])
       for (const name of metadata.topicNames) bytes += name.length
     }
@@ -65,7 +65,7 @@ export class ConsumerGroup {
   }
 
   describeMembers(): GroupMemberView[] {
-    return describeConsumerMembers(this.durable, this.reconciler.context.topics)
+    return describeConsumerMembers(this.replayed, this.reconciler.context.topics)
   }
 
   /** A lower bound for the next time at which `tick` has something to do. */
@@ -74,8 +74,8 @@ export class ConsumerGroup {
   }
 
   checkInvariants(): void {
-    this.durable.checkInvariants()
-    for (const member of this.durable.members.values()) {
+    this.replayed.checkInvariants()
+    for (const member of this.replayed.members.values()) {
       assert(member.sessionDueMs < Infinity, 'the session of a consumer never expires')
       assert(!member.isRevoking || member.revokeDueMs < Infinity, 'a revocation has no deadline')
       assert(this.dueMs <= member.dueMs, 'a consumer group would miss a timeout')
@@ -83,7 +83,7 @@ export class ConsumerGroup {
   }
 
   replay(record: ConsumerRecord): void {
-    this.durable.replay(record)
+    this.replayed.replay(record)
   }
 
   /** Starts all timeouts after the log was replayed. */
@@ -92,12 +92,12 @@ export class ConsumerGroup {
   }
 
   describe(): DescribeConsumerGroupResponse {
-    return describeGroup(this.durable, this.reconciler.context.topics, this.reconciler.assignor)
+    return describeGroup(this.replayed, this.reconciler.context.topics, this.reconciler.assignor)
   }
 
   /** When the group lost its last member. */
   get emptyMs(): number {
-    return this.durable.emptyMs
+    return this.replayed.emptyMs
   }
 
   /** Earlier versions did not write when a group lost its last member. Such a group is treated as empty from now. */
@@ -117,7 +117,7 @@ export class ConsumerGroup {
 
   /** Removes all records of the group itself; its offsets stay. */
   writeTombstones(out: GroupDecisionBuilder): void {
-    for (const record of groupTombstones(this.groupId, this.durable)) out.record(record)
+    for (const record of groupTombstones(this.groupId, this.replayed)) out.record(record)
   }
 
   heartbeat(request: ConsumerHeartbeat, nowMs: number, out: GroupDecisionBuilder): void {

@@ -24,16 +24,16 @@ export function handleHeartbeat(
   request: ConsumerHeartbeat,
   call: CallContext,
 ): ConsumerHeartbeatResponse {
-  const problem = validateHeartbeat(request, reconciler.context.config) ?? validatePattern(reconciler.durable, request)
+  const problem = validateHeartbeat(request, reconciler.context.config) ?? validatePattern(reconciler.replayed, request)
   if (problem !== null) return errorResponse(problem)
-  if (request.memberEpoch !== 0 && !reconciler.durable.exists)
+  if (request.memberEpoch !== 0 && !reconciler.replayed.exists)
     return errorResponse(notMember(request, `group ${reconciler.groupId} does not exist`))
   if (request.memberEpoch === LEAVE) return leave(reconciler, request, call)
   if (request.memberEpoch === LEAVE_TEMPORARILY) return leaveTemporarily(reconciler, request, call)
   const membership =
     request.memberEpoch === 0
-      ? validateJoin(reconciler.durable, request, reconciler.context.config.consumer.maxSize)
-      : validateMember(reconciler.durable, request)
+      ? validateJoin(reconciler.replayed, request, reconciler.context.config.consumer.maxSize)
+      : validateMember(reconciler.replayed, request)
   if (membership !== null) return errorResponse(membership)
   return request.memberEpoch === 0 ? join(reconciler, request, call) : regularHeartbeat(reconciler, request, call)
 }
@@ -44,9 +44,9 @@ export function errorResponse({ error, message }: Rejection): ConsumerHeartbeatR
 }
 
 function leave(reconciler: GroupReconciler, request: ConsumerHeartbeat, call: CallContext): ConsumerHeartbeatResponse {
-  const problem = validateMembership(reconciler.durable, request)
+  const problem = validateMembership(reconciler.replayed, request)
   if (problem !== null) return errorResponse(problem)
-  reconciler.remove([reconciler.durable.members.get(request.memberId) as Member], 'left', call)
+  reconciler.remove([reconciler.replayed.members.get(request.memberId) as Member], 'left', call)
   return leaveResponse(request)
 }
 
@@ -56,9 +56,9 @@ function leaveTemporarily(
   request: ConsumerHeartbeat,
   call: CallContext,
 ): ConsumerHeartbeatResponse {
-  const problem = validateMembership(reconciler.durable, request)
+  const problem = validateMembership(reconciler.replayed, request)
   if (problem !== null) return errorResponse(problem)
-  const member = reconciler.durable.members.get(request.memberId) as Member
+  const member = reconciler.replayed.members.get(request.memberId) as Member
   const departed = { memberEpoch: LEAVE_TEMPORARILY, state: MemberState.stable, revoking: NOTHING }
   call.out.record(currentRecord(reconciler.memberKey(member.memberId), { ...member.current, ...departed }))
   reconciler.restartTimers(member, call.nowMs)
@@ -71,7 +71,7 @@ function leaveResponse({ memberId, memberEpoch }: ConsumerHeartbeat): ConsumerHe
 
 function join(reconciler: GroupReconciler, request: ConsumerHeartbeat, call: CallContext): ConsumerHeartbeatResponse {
   const memberId = request.memberId === '' ? randomUuid(reconciler.context.random) : request.memberId
-  const { members, staticMembers } = reconciler.durable
+  const { members, staticMembers } = reconciler.replayed
   const replaced = request.instanceId === null ? undefined : staticMembers.get(request.instanceId)
   if (replaced !== undefined && replaced !== memberId) reconciler.replace(replaced, memberId, call.out)
   else if (!members.has(memberId))
@@ -86,12 +86,12 @@ function regularHeartbeat(
   call: CallContext,
 ): ConsumerHeartbeatResponse {
   update(reconciler, request, request.memberId, call)
-  const member = reconciler.durable.members.get(request.memberId) as Member
+  const member = reconciler.replayed.members.get(request.memberId) as Member
   return toResponse(reconciler, request, reconciler.reconcileMember(member, request.owned, call))
 }
 
 function update(reconciler: GroupReconciler, request: ConsumerHeartbeat, memberId: string, call: CallContext): void {
-  const member = reconciler.durable.members.get(memberId) ?? null
+  const member = reconciler.replayed.members.get(memberId) ?? null
   const metadata = mergeMetadata(member?.metadata ?? null, request)
   if (request.memberEpoch === 0) reconciler.subscriptions.permissions.forget(memberId)
   reconciler.subscriptions.authorize({ memberId, metadata }, request, call.nowMs)
@@ -127,7 +127,7 @@ function toResponse(
 function heartbeatIntervalMs(reconciler: GroupReconciler, { current }: Member): number {
   const { heartbeatIntervalMs: configuredMs } = reconciler.times
   if (current.state !== MemberState.waiting && !reconciler.history.inProgress) return configuredMs
-  return rebalancingIntervalMs(reconciler.durable.members.size, configuredMs)
+  return rebalancingIntervalMs(reconciler.replayed.members.size, configuredMs)
 }
 
 export function rebalancingIntervalMs(members: number, configuredMs: number, minMs = REBALANCING_HEARTBEAT_MS): number {

@@ -15,11 +15,11 @@ import type { CallContext } from '../decision.ts'
  * as the group.
  */
 export function downgrade(from: ConsumerGroup, to: ClassicGroup, call: CallContext, put: () => void): void {
-  const { durable, reconciler } = from
+  const { replayed, reconciler } = from
   const { nowMs, out } = call
   to.generation = from.generation
   to.needsRebalance = !reconciler.isStable
-  const members = Array.from(durable.members.values(), (member) => ({
+  const members = Array.from(replayed.members.values(), (member) => ({
     member: classicMember(member),
     held: ownedByMember(member, reconciler.context.topics),
   }))

@@ -26,7 +26,7 @@ import type { ConsumerHeartbeat } from '../requests.ts'
  */
 export function validateUpgrade(from: ClassicGroup, to: ConsumerGroup, request: ConsumerHeartbeat): Rejection | null {
   const { consumer } = from.config
-  const invalid = validateHeartbeat(request, from.config) ?? validatePattern(to.durable, request)
+  const invalid = validateHeartbeat(request, from.config) ?? validatePattern(to.replayed, request)
   if (invalid !== null) return invalid
   const rejectUpgrade = (reason: string): Rejection =>
     rejection(
@@ -99,7 +99,7 @@ export function upgrade(from: ClassicGroup, to: ConsumerGroup, nowMs: number, ou
     const epochs = { memberEpoch: generation, previousEpoch: generation, state: MemberState.stable }
     out.record(currentRecord(key, { ...epochs, assigned, revoking: NOTHING }))
   }
-  for (const member of to.durable.members.values()) to.reconciler.restartTimers(member, nowMs)
+  for (const member of to.replayed.members.values()) to.reconciler.restartTimers(member, nowMs)
   to.reconciler.history.restore(from.history.save())
 }
 

@@ -74,7 +74,7 @@ export function commitInTransaction(
     const isMember = group?.type === 'consumer' && hasMember(request)
     const epochAwareRequest = { ...request, knowsMemberEpochs: true }
     const problem = isMember
-      ? validateConsumerCommit(group.durable, epochAwareRequest, topic.id, one.partition)
+      ? validateConsumerCommit(group.replayed, epochAwareRequest, topic.id, one.partition)
       : ErrorCode.NONE
     // Producers do not know member epochs: any error other than this one is fatal to them.
     if (problem === ErrorCode.STALE_MEMBER_EPOCH) return ErrorCode.ILLEGAL_GENERATION
@@ -137,7 +137,7 @@ function validatePartition(
   { partition }: CommitPartition,
 ): ErrorCode {
   if (request.generation < 0 && group.size === 0) return ErrorCode.NONE
-  return validateConsumerCommit(group.durable, request, topic.id, partition)
+  return validateConsumerCommit(group.replayed, request, topic.id, partition)
 }
 
 function expiresAt(retentionMs: number, nowMs: number): number {
@@ -150,7 +150,7 @@ export function fetchOffsets(registry: GroupRegistry, request: OffsetFetch, out:
   const { groupId, memberId, memberEpoch } = request
   const group = registry.offsetGroup(groupId)
   const isFromMember = group?.type === 'consumer' && (memberId !== null || memberEpoch >= 0)
-  const error = isFromMember ? validateOffsetFetch(group.durable, memberId ?? '', memberEpoch) : ErrorCode.NONE
+  const error = isFromMember ? validateOffsetFetch(group.replayed, memberId ?? '', memberEpoch) : ErrorCode.NONE
   const topics = error === ErrorCode.NONE ? readOffsets(registry, request) : []
   out.respond(groupId, request.reply, { error, topics })
 }

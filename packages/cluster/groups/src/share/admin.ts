@@ -14,7 +14,7 @@ export function resetOffsets(group: ShareGroup, { topics, reply }: ResetShareOff
   const intents = topics.flatMap(({ topicId, offsets }): [Uuid, TopicState][] => {
     const topicInfo = group.context.topics.byId(topicId)
     if (topicInfo === null) return []
-    const topic = group.durable.states.topics.get(topicId) ?? newTopicState(topicInfo.name)
+    const topic = group.replayed.states.topics.get(topicId) ?? newTopicState(topicInfo.name)
     return [[topicId, { ...topic, known: Math.max(topic.known, topicInfo.partitions), resets: offsets }]]
   })
   if (intents.length === 0) return call.out.respond(group.groupId, reply, DONE)
@@ -42,8 +42,8 @@ export function deleteShareGroup(group: ShareGroup, reply: Reply<ShareOutcome>, 
   group.respondWhenChanged(reply, {}, call)
 }
 
-function deletions({ durable }: ShareGroup): [Uuid, TopicState][] {
-  return Array.from(durable.states.topics, ([topicId, topic]) => [topicId, markDeleting(topic)])
+function deletions({ replayed }: ShareGroup): [Uuid, TopicState][] {
+  return Array.from(replayed.states.topics, ([topicId, topic]) => [topicId, markDeleting(topic)])
 }
 
 export function validateExists({ groupId, exists }: ShareGroup): Rejection | null {

@@ -8,12 +8,12 @@ import { partitionRange } from './topic-states.ts'
 /** The name of Kafka's only assignor for share groups, which `group.share.assignors` has by default. */
 const ASSIGNOR = 'simple'
 
-export function describeShareGroup({ durable, context, state }: ShareGroup): DescribeShareGroupResponse {
-  const members = Array.from(durable.members, ([memberId, metadata]) => {
-    const { memberEpoch, assigned } = durable.currentAssignment(memberId)
+export function describeShareGroup({ replayed, context, state }: ShareGroup): DescribeShareGroupResponse {
+  const members = Array.from(replayed.members, ([memberId, metadata]) => {
+    const { memberEpoch, assigned } = replayed.currentAssignment(memberId)
     return { memberId, ...metadata, memberEpoch, assignment: withTopicNames(assigned, context.topics) }
   })
-  return { ...DONE, state, epoch: durable.epoch, assignmentEpoch: durable.targetEpoch, assignor: ASSIGNOR, members }
+  return { ...DONE, state, epoch: replayed.epoch, assignmentEpoch: replayed.targetEpoch, assignor: ASSIGNOR, members }
 }
 
 /** The members and their current partitions, for metrics and lag. */
@@ -28,8 +28,8 @@ export function describeShareMembers(group: ShareGroup): GroupMemberView[] {
 }
 
 /** The partitions that have delivery state. */
-export function partitionsWithState({ durable, context }: ShareGroup): NamedPartitions[] {
-  const topics = [...durable.states.topics].filter(([, { ready }]) => ready > 0)
+export function partitionsWithState({ replayed, context }: ShareGroup): NamedPartitions[] {
+  const topics = [...replayed.states.topics].filter(([, { ready }]) => ready > 0)
   return withTopicNames(
     topics.map(([topicId, { ready }]) => [topicId, partitionRange(0, ready)]),
     context.topics,

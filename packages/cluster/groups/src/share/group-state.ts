@@ -29,7 +29,7 @@ export interface CurrentShareAssignment {
 
 const NO_SHARE: CurrentShareAssignment = { memberEpoch: 0, previousEpoch: 0, assigned: new Map() }
 
-/** The durable state of a share group. It changes only through records, which compaction may leave in any order. */
+/** The replayed state of a share group. It changes only through records, which compaction may leave in any order. */
 export class ShareGroupState {
   /** Increases whenever the assignment may have to change; 0 when the group does not exist. */
   epoch = 0

@@ -41,7 +41,7 @@ export class ShareGroup {
   readonly type = 'share'
   readonly groupId: string
   readonly context: ShareContext
-  readonly durable = new ShareGroupState()
+  readonly replayed = new ShareGroupState()
   readonly history = new ShareRebalances()
   readonly changes: StateChanges
   /** When the session of each member expires. */
@@ -55,11 +55,11 @@ export class ShareGroup {
   constructor(context: ShareContext, groupId: string) {
     this.context = context
     this.groupId = groupId
-    this.changes = new StateChanges(groupId, this.durable, context.config.share.states)
+    this.changes = new StateChanges(groupId, this.replayed, context.config.share.states)
   }
 
   get exists(): boolean {
-    return this.durable.exists
+    return this.replayed.exists
   }
 
   get state(): GroupState {
@@ -67,16 +67,16 @@ export class ShareGroup {
   }
 
   get generation(): number {
-    return this.durable.epoch
+    return this.replayed.epoch
   }
 
   get size(): number {
-    return this.durable.members.size
+    return this.replayed.members.size
   }
 
   get memberBytes(): number {
     let bytes = 0
-    for (const { topicNames } of this.durable.members.values()) for (const name of topicNames) bytes += name.length
+    for (const { topicNames } of this.replayed.members.values()) for (const name of topicNames) bytes += name.length
     return bytes
   }
 
@@ -95,24 +95,29 @@ export class ShareGroup {
 
   /** Whether a reset or deletion is in progress. */
   get isChanging(): boolean {
-    const { topics, isDeletingGroup } = this.durable.states
+    const { topics, isDeletingGroup } = this.replayed.states
     return isDeletingGroup || [...topics.values()].some(({ resets, isDeleting }) => isDeleting || resets.length > 0)
   }
 
   /** Whether delivery state is being created, so that more partitions will be assigned soon. */
   get isCreatingState(): boolean {
-    return [...this.durable.states.topics.values()].some(({ ready, known, isDeleting }) => !isDeleting && ready < known)
+    return [...this.replayed.states.topics.values()].some(
+      ({ ready, known, isDeleting }) => !isDeleting && ready < known,
+    )
   }
 
   checkInvariants(): void {
-    const { durable, sessions } = this
-    assert(durable.targetEpoch <= durable.epoch, 'the target assignment is ahead of the group epoch')
+    const { replayed, sessions } = this
+    assert(replayed.targetEpoch <= replayed.epoch, 'the target assignment is ahead of the group epoch')
     assert(sessions.size === this.size, 'the sessions of a share group do not match its members')
-    for (const memberId of durable.members.keys()) {
+    for (const memberId of replayed.members.keys()) {
       assert(this.dueMs <= (sessions.get(memberId) ?? -Infinity), 'a share group would miss a timeout')
-      assert(durable.currentAssignment(memberId).memberEpoch <= durable.targetEpoch, 'a member is ahead of its target')
+      assert(
+        replayed.currentAssignment(memberId).memberEpoch <= replayed.targetEpoch,
+        'a member is ahead of its target',
+      )
     }
-    for (const { ready, known } of durable.states.topics.values())
+    for (const { ready, known } of replayed.states.topics.values())
       assert(ready <= known, 'a partition has delivery state that the group would never delete')
   }
 
@@ -120,7 +125,7 @@ export class ShareGroup {
 
   /** Stores what a member sent. */
   update(memberId: string, metadata: ValueOf<'shareMember'>, call: CallContext): void {
-    const before = this.durable.members.get(memberId)
+    const before = this.replayed.members.get(memberId)
     const isSubscriptionKept = before !== undefined && sameNames(before.topicNames, metadata.topicNames)
     const { rackId, clientId, clientHost } = metadata
     if (
@@ -139,8 +144,8 @@ export class ShareGroup {
 
   /** Moves a member to its target assignment. `knownEpoch` is the last epoch that it has learned of. */
   reconcileMember(memberId: string, knownEpoch: number, call: CallContext): void {
-    const { targetEpoch, targets } = this.durable
-    const before = this.durable.currentAssignment(memberId)
+    const { targetEpoch, targets } = this.replayed
+    const before = this.replayed.currentAssignment(memberId)
     if (before.memberEpoch === targetEpoch) return
     const target = targets.get(memberId) ?? NO_PARTITIONS
     const value = { memberEpoch: targetEpoch, previousEpoch: knownEpoch, state: 0, assigned: targetPartitions(target) }
@@ -151,7 +156,7 @@ export class ShareGroup {
 
   remove(memberIds: readonly string[], reason: RebalanceReason, call: CallContext): void {
     for (const memberId of memberIds) {
-      const clientId = this.durable.members.get(memberId)?.clientId ?? ''
+      const clientId = this.replayed.members.get(memberId)?.clientId ?? ''
       this.history.addCause({ reason, memberId, clientId, detail: '' }, call.nowMs)
       for (const name of ['shareAssignment', 'shareTargetMember', 'shareMember'] as const)
         call.out.record({ name, key: this.memberKey(memberId), value: null })
@@ -171,7 +176,7 @@ export class ShareGroup {
 
   /** Starts all timeouts after the log was replayed. The topics may have changed in the meantime, so the group is due at once. */
   loaded(nowMs: number): void {
-    for (const memberId of this.durable.members.keys()) this.restartSession(memberId, nowMs)
+    for (const memberId of this.replayed.members.keys()) this.restartSession(memberId, nowMs)
     this.changes.loaded(nowMs)
     this.sessionsDueMs = nowMs
   }
@@ -190,7 +195,7 @@ export class ShareGroup {
     const call = { nowMs, out }
     const before = this.assignable
     this.refreshTopics(call)
-    const { epoch, targetEpoch, metadataHash, members, targets } = this.durable
+    const { epoch, targetEpoch, metadataHash, members, targets } = this.replayed
     // A coordinator may have stopped in the middle of an assignment that took several batches.
     const isComplete = epoch === targetEpoch && members.size === targets.size
     if (members.size > 0 && (!isComplete || this.assignable.hash() !== metadataHash)) {
@@ -209,7 +214,7 @@ export class ShareGroup {
 
   /** Creates the state of a topic again, where it is missing. */
   stateMissing(topicId: Uuid, call: CallContext): void {
-    const topic = this.durable.states.topics.get(topicId)
+    const topic = this.replayed.states.topics.get(topicId)
     if (topic === undefined || topic.ready === 0) return
     this.changes.request([[topicId, { ...topic, ready: 0 }]], call)
     this.topicsChanged(call.nowMs, call.out)
@@ -226,7 +231,7 @@ export class ShareGroup {
 
   private completeChange({ nowMs, out }: CallContext): void {
     const { waiting, groupId } = this
-    const { topics, isDeletingGroup } = this.durable.states
+    const { topics, isDeletingGroup } = this.replayed.states
     if (isDeletingGroup && topics.size === 0)
       for (const name of ['shareTargetMetadata', 'shareGroup', 'shareTopics'] as const)
         out.record({ name, key: { groupId }, value: null })
@@ -245,19 +250,19 @@ export class ShareGroup {
 
   /** Requests state for new partitions, and finds those that can be assigned. The share coordinator itself deletes the state of deleted topics. */
   private refreshTopics(call: CallContext): void {
-    const { durable, context } = this
-    const subscribed = durable.subscribedTopics()
+    const { replayed, context } = this
+    const subscribed = replayed.subscribedTopics()
     const intents = new Map<Uuid, TopicState | null>()
     // Topics without a subscriber are followed too: the records of their new partitions are lag.
     const followed = new Set(subscribed)
-    for (const [topicId, { name }] of durable.states.topics) {
+    for (const [topicId, { name }] of replayed.states.topics) {
       if (context.topics.byId(topicId) === null) intents.set(topicId, null)
       else followed.add(name)
     }
     for (const name of followed) {
       const topicInfo = context.topics.byName(name)
       if (topicInfo === null) continue
-      const topic = durable.states.topics.get(topicInfo.id) ?? newTopicState(name)
+      const topic = replayed.states.topics.get(topicInfo.id) ?? newTopicState(name)
       // Partitions that are added while the first ones are being created wait for the next round, because they start at another offset.
       if (!topic.isDeleting && topic.ready === topic.known && topic.known < topicInfo.partitions)
         intents.set(topicInfo.id, { ...topic, known: topicInfo.partitions })
@@ -268,22 +273,22 @@ export class ShareGroup {
 
   private readyPart(name: string): TopicInfo | null {
     const topicInfo = this.context.topics.byName(name)
-    const partitions = topicInfo === null ? 0 : (this.durable.states.topics.get(topicInfo.id)?.ready ?? 0)
+    const partitions = topicInfo === null ? 0 : (this.replayed.states.topics.get(topicInfo.id)?.ready ?? 0)
     return topicInfo === null || partitions === 0 ? null : { ...topicInfo, partitions }
   }
 
   private bumpGroupEpoch({ nowMs, out }: CallContext): void {
-    const { durable, groupId, assignable } = this
-    const epoch = Math.max(durable.epoch, FIRST_EPOCH) + 1
+    const { replayed, groupId, assignable } = this
+    const epoch = Math.max(replayed.epoch, FIRST_EPOCH) + 1
     out.record({ name: 'shareGroup', key: { groupId }, value: { epoch, metadataHash: assignable.hash() } })
-    const members = Array.from(durable.members, ([memberId, { topicNames }]) => ({
+    const members = Array.from(replayed.members, ([memberId, { topicNames }]) => ({
       memberId,
       instanceId: null,
       topics: new Set(topicNames.flatMap((name) => assignable.idOf(name) ?? [])),
-      previous: durable.targets.get(memberId) ?? NO_PARTITIONS,
+      previous: replayed.targets.get(memberId) ?? NO_PARTITIONS,
     }))
     for (const [memberId, target] of shareAssignor(members, assignable.counts())) {
-      const before = durable.targets.get(memberId)
+      const before = replayed.targets.get(memberId)
       if (before !== undefined && sameAssignment(before, target)) continue
       out.record({
         name: 'shareTargetMember',
@@ -295,9 +300,9 @@ export class ShareGroup {
   }
 
   private completeIfStable({ nowMs, out }: CallContext): void {
-    const { durable, groupId, generation, size: members } = this
+    const { replayed, groupId, generation, size: members } = this
     if (!this.history.inProgress || (members > 0 && this.isCreatingState)) return
-    if ([...durable.members.keys()].some((id) => durable.currentAssignment(id).memberEpoch !== durable.targetEpoch))
+    if ([...replayed.members.keys()].some((id) => replayed.currentAssignment(id).memberEpoch !== replayed.targetEpoch))
       return
     out.rebalanced(this.history.finish({ groupId, generation, members, endedMs: nowMs }) as Rebalance)
   }

@@ -25,11 +25,11 @@ export function handleHeartbeat(
     group.remove([memberId], 'left', call)
     return { ...response, memberEpoch, heartbeatIntervalMs: 0, assignment: null }
   }
-  const before = group.durable.members.get(memberId)
+  const before = group.replayed.members.get(memberId)
   const topicNames = request.topicNames === null ? (before?.topicNames ?? []) : distinct(request.topicNames)
   group.update(memberId, { rackId: request.rackId ?? before?.rackId ?? null, clientId, clientHost, topicNames }, call)
   group.reconcileMember(memberId, memberEpoch, call)
-  const current = group.durable.currentAssignment(memberId)
+  const current = group.replayed.currentAssignment(memberId)
   // A member sends its subscription again when it does not know what became of its last request.
   const sendsAssignment = current.memberEpoch !== memberEpoch || request.topicNames !== null
   return {
@@ -63,7 +63,7 @@ function invalidField({ groupId, memberId, memberEpoch, rackId, topicNames }: Sh
 
 function validateJoin(group: ShareGroup, { memberId }: ShareHeartbeat): Rejection | null {
   const { maxSize } = group.context.config.share
-  if (group.durable.members.has(memberId)) return null
+  if (group.replayed.members.has(memberId)) return null
   if (group.size >= maxSize)
     return rejection(ErrorCode.GROUP_MAX_SIZE_REACHED, `the group is full: group.share.max.size is ${maxSize}`)
   return notReady(group)
@@ -81,10 +81,10 @@ export function notReady(group: ShareGroup): Rejection | null {
 }
 
 /** The previous epoch is accepted too, because the response with the new one may have been lost. */
-function validateMember({ durable }: ShareGroup, request: ShareHeartbeat): Rejection | null {
+function validateMember({ replayed }: ShareGroup, request: ShareHeartbeat): Rejection | null {
   const { memberId } = request
-  if (!durable.members.has(memberId)) return notMember(request, 'it has left, or its session has expired')
-  const { memberEpoch, previousEpoch } = durable.currentAssignment(memberId)
+  if (!replayed.members.has(memberId)) return notMember(request, 'it has left, or its session has expired')
+  const { memberEpoch, previousEpoch } = replayed.currentAssignment(memberId)
   if ([LEAVE, memberEpoch, previousEpoch].includes(request.memberEpoch)) return null
   return rejection(
     ErrorCode.FENCED_MEMBER_EPOCH,

@@ -25,14 +25,14 @@ export class StateChanges {
   /** When the next round begins, unless a result comes first. */
   dueMs = Number.POSITIVE_INFINITY
   private readonly groupId: string
-  private readonly durable: ShareGroupState
+  private readonly replayed: ShareGroupState
   private readonly store: ShareStateStore
   private running: RunningRound | null = null
   private failures = 0
 
-  constructor(groupId: string, durable: ShareGroupState, store: ShareStateStore) {
+  constructor(groupId: string, replayed: ShareGroupState, store: ShareStateStore) {
     this.groupId = groupId
-    this.durable = durable
+    this.replayed = replayed
     this.store = store
   }
 
@@ -46,7 +46,7 @@ export class StateChanges {
     call: CallContext,
     { deletesGroup = false } = {},
   ): void {
-    const { states } = this.durable
+    const { states } = this.replayed
     const topics = new Map(states.topics)
     for (const [topicId, topic] of intents) {
       if (topic === null) topics.delete(topicId)
@@ -65,16 +65,16 @@ export class StateChanges {
 
   /** A round has ended. All changes of the topics that are not in `failed` are committed. */
   ended(round: ShareStateRound, failed: ReadonlySet<Uuid>, call: CallContext): void {
-    const { running, durable } = this
+    const { running, replayed } = this
     if (running?.round !== round) return
     this.running = null
-    const topics = new Map(durable.states.topics)
+    const topics = new Map(replayed.states.topics)
     const confirmed = [...running.topics].filter(([topicId]) => topics.has(topicId) && !failed.has(topicId))
     for (const [topicId, done] of confirmed) {
       if (done.isDeleting) topics.delete(topicId)
       else topics.set(topicId, stateAfter(topics.get(topicId) as TopicState, done))
     }
-    if (confirmed.length > 0) this.write({ ...durable.states, topics }, call)
+    if (confirmed.length > 0) this.write({ ...replayed.states, topics }, call)
     const hasFailed = [...failed].some((topicId) => topics.has(topicId))
     if (!hasFailed) this.failures = 0
     if (hasFailed) this.dueMs = call.nowMs + exponentialBackoff(RETRY_MS, this.failures++)
@@ -82,7 +82,7 @@ export class StateChanges {
   }
 
   private pending(): Map<Uuid, TopicState> {
-    return new Map([...this.durable.states.topics].filter(([, topic]) => isPending(topic)))
+    return new Map([...this.replayed.states.topics].filter(([, topic]) => isPending(topic)))
   }
 
   private write(states: TopicStates, { out }: CallContext): void {

@@ -105,7 +105,7 @@ describe('an offset commit', () => {
     const other = b.owned[0]?.partitions[0] as number
     const { epoch } = a
     const check = (memberId: string, at: number, partition: number): ErrorCode =>
-      validateConsumerCommit(group.group.durable, claim(memberId, at), topic(group), partition)
+      validateConsumerCommit(group.group.replayed, claim(memberId, at), topic(group), partition)
     expect(check('a', epoch, own)).toBe(ErrorCode.NONE)
     expect(check('a', epoch, other), 'in the current epoch the coordinator does not ask').toBe(ErrorCode.NONE)
     group.topics.set('t', 6)
@@ -129,16 +129,16 @@ describe('an offset commit', () => {
     group.tick(SESSION_MS - 1)
     b.shortBeat()
     group.tick(1)
-    expect(validateConsumerCommit(group.group.durable, claim('a', a.epoch), topic(group), own)).toBe(
+    expect(validateConsumerCommit(group.group.replayed, claim('a', a.epoch), topic(group), own)).toBe(
       ErrorCode.UNKNOWN_MEMBER_ID,
     )
   })
 
   test('is checked by member epoch, as are offset fetches', () => {
     const { group, a } = settled()
-    expect(validateOffsetFetch(group.group.durable, 'a', a.epoch)).toBe(ErrorCode.NONE)
-    expect(validateOffsetFetch(group.group.durable, 'a', a.epoch - 1)).toBe(ErrorCode.STALE_MEMBER_EPOCH)
-    expect(validateOffsetFetch(group.group.durable, 'nobody', 1)).toBe(ErrorCode.UNKNOWN_MEMBER_ID)
+    expect(validateOffsetFetch(group.group.replayed, 'a', a.epoch)).toBe(ErrorCode.NONE)
+    expect(validateOffsetFetch(group.group.replayed, 'a', a.epoch - 1)).toBe(ErrorCode.STALE_MEMBER_EPOCH)
+    expect(validateOffsetFetch(group.group.replayed, 'nobody', 1)).toBe(ErrorCode.UNKNOWN_MEMBER_ID)
   })
 })
 

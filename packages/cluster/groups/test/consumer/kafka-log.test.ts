@@ -57,10 +57,10 @@ describe('a consumer group written by Apache Kafka', () => {
       ],
     })
     expect(group.assignments()).toEqual({ a: 't:0,1', b: 't:2,3' })
-    expect(validateConsumerCommit(group.group.durable, claim('a', 2), TOPIC, 1), 'a had it in epoch 2').toBe(
+    expect(validateConsumerCommit(group.group.replayed, claim('a', 2), TOPIC, 1), 'a had it in epoch 2').toBe(
       ErrorCode.NONE,
     )
-    expect(validateConsumerCommit(group.group.durable, claim('b', 2), TOPIC, 2), 'b was given it in epoch 3').toBe(
+    expect(validateConsumerCommit(group.group.replayed, claim('b', 2), TOPIC, 2), 'b was given it in epoch 3').toBe(
       ErrorCode.STALE_MEMBER_EPOCH,
     )
     const answer = group.say({ memberId: 'a', memberEpoch: 3 })

@@ -142,10 +142,10 @@ class Step {
 
   /** A move completes only when all its replicas are in sync, so one with another replica that lags would only block its slot. */
   private replacement(partition: PartitionImage, gone: readonly number[], loads: Loads): Choice | null {
-    const { leader, isr, addingReplicas, suspectEpoch } = partition
+    const { leader, isr, addingReplicas, staleLeaderEpoch } = partition
     const replicas = targetReplicas(partition)
     const canFinish = replicas.every((id) => gone.includes(id) || isr.includes(id) || addingReplicas.includes(id))
-    if (leader === -1 || suspectEpoch > 0 || !canFinish) return null
+    if (leader === -1 || staleLeaderEpoch > 0 || !canFinish) return null
     return loads.replacement(replicas, gone)
   }
 

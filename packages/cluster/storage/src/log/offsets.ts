@@ -75,7 +75,7 @@ export class LogOffsets {
   }
 
   /** Startup may expect the segment files to reach this offset, and treats shorter ones as corrupt. */
-  get promisedEnd(): number {
+  get minRecoveredEnd(): number {
     return Math.max(this.#highestRecoveryPoint, this.#largeAppendEnd)
   }
 
@@ -167,7 +167,7 @@ export class LogOffsets {
   }
 
   /** The log is empty, and continues at `offset`. */
-  restartAt(offset: number): void {
+  truncateFullyAt(offset: number): void {
     this.#start = this.#end = this.#durableEnd = this.#syncedEnd = this.#highWatermark = offset
     this.#cleanedEnd = this.#replayStart = 0
   }

@@ -261,9 +261,9 @@ export class SegmentedLog extends LogState implements PartitionLog {
     if (gap !== null) this.deps.space.withReserve(() => this.write([gap], this.deps.world.clock.wallMs()))
   }
 
-  restart(offset: number): void {
+  truncateFullyAt(offset: number): void {
     this.checkWritable()
-    this.truncator.restart(offset)
+    this.truncator.truncateFullyAt(offset)
   }
 
   advanceLogStart(offset: number): void {

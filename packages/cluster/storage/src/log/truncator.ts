@@ -38,7 +38,7 @@ export class LogTruncator {
 
   /** If the offset is inside a gap, returns the part below it. The caller appends that, so that the log ends exactly at the offset. */
   truncate(offset: number): Uint8Array | null {
-    if (offset < this.log.logStart) this.restart(offset)
+    if (offset < this.log.logStart) this.truncateFullyAt(offset)
     else if (offset >= this.log.endOffset) this.removeEmptyEpoch()
     else return this.removeRecords(offset)
     return null
@@ -66,7 +66,7 @@ export class LogTruncator {
     const { position, gapEpoch = -1 } = boundary
     // The batch in which the log starts is removed, too, so nothing is left.
     if (boundary.endOffset < log.logStart && gapEpoch < 0) {
-      this.restart(log.logStart)
+      this.truncateFullyAt(log.logStart)
       return null
     }
     // From here on the truncation cannot fail for lack of a resource. Before, such an error leaves the log as it was.
@@ -94,12 +94,12 @@ export class LogTruncator {
   }
 
   /** Removes all records, and continues at `offset`. */
-  restart(offset: number): void {
+  truncateFullyAt(offset: number): void {
     const { log } = this
     const removedEpoch = log.lastEpoch
     log.offsets.nextGeneration()
     this.replaceAll(offset)
-    log.offsets.restartAt(offset)
+    log.offsets.truncateFullyAt(offset)
     this.sync.restarted()
     this.sync.truncated()
     this.writeRestart(removedEpoch)
@@ -128,7 +128,7 @@ export class LogTruncator {
   private mustWaitForJournal(last: Segment, offset: number): boolean {
     if (last.provisional) return false
     const { truncation, offsets, deps } = this.log
-    return truncation.isDelayed || (deps.journal !== null && offset <= offsets.promisedEnd)
+    return truncation.isDelayed || (deps.journal !== null && offset <= offsets.minRecoveredEnd)
   }
 
   /** Truncates the files at once. Returns false after a shortage; then the rest can be delayed, which retries it. Throws `IoError`. */

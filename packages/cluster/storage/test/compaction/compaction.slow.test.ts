@@ -439,7 +439,7 @@ describe('compaction', () => {
 
   it.each([
     ['truncate', 70, ({ log }: Setup): void => log.truncate(40)],
-    ['restart', 530, ({ log }: Setup): void => log.restart(500)],
+    ['restart', 530, ({ log }: Setup): void => log.truncateFullyAt(500)],
     ['deleted records', 130, ({ log }: Setup): void => log.advanceLogStart(60)],
     ['a clean stop', 100, null],
   ] as const)('is given up at any moment for %s', (_, end, change) => {

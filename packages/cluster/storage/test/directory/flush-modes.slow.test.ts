@@ -166,7 +166,7 @@ describe('the death of the process', () => {
     const { world, ...opened } = openDirectory(new SimWorld(1))
     const { log } = createLog({ world, ...opened })
     for (let at = 0; at < 5; at++) log.append([batchAt({ at })], 0)
-    log.restart(100)
+    log.truncateFullyAt(100)
     world.run(10_000)
     log.append([batchAt({ at: 100 })], 0)
     world.run(1_000_000)

@@ -34,9 +34,9 @@ class Written {
   }
 
   /** Removes the batches from `offset` on, or all of them. */
-  cut(offset: number, how: 'truncate' | 'restart'): void {
+  cut(offset: number, how: 'truncate' | 'truncateFullyAt'): void {
     this.log[how](offset)
-    for (const at of this.batches.keys()) if (how === 'restart' || at >= offset) this.batches.delete(at)
+    for (const at of this.batches.keys()) if (how === 'truncateFullyAt' || at >= offset) this.batches.delete(at)
     this.epoch++
   }
 
@@ -153,7 +153,7 @@ describe('the records that only the journal has of a quarantined log', () => {
       const { disk, log } = written
       for (let changes = 1 + random.below(4); changes > 0; changes--) {
         written.world.run(random.below(2) * 100_000)
-        if (random.chance(15)) written.cut(random.below(40), 'restart')
+        if (random.chance(15)) written.cut(random.below(40), 'truncateFullyAt')
         else if (random.chance(40)) written.cut(log.logStart + random.below(written.batches.size + 1), 'truncate')
         written.append(random.below(12))
       }

@@ -243,7 +243,7 @@ function restartAndCrash(seed: number): { seed: number; promised: boolean; ends:
   world.run(200_000)
   log.checkpointHighWatermark(40)
   world.awaitCall<void>((done) => directory.checkpoint(done))
-  log.restart(1000)
+  log.truncateFullyAt(1000)
   log.append([batchAt({ at: 1000, epoch: 8 })], 0)
   directory.checkpoint(() => undefined)
   world.run(seed * 60)

@@ -125,7 +125,7 @@ describe.each(MODES)('a log with a higher log start, in %s mode,', (mode) => {
   it('is complete after a crash if it was restarted above its end', () => {
     for (let runUs = 0; runUs <= 40_000; runUs += 2_000) {
       const was = filled(mode)
-      was.log.restart(500)
+      was.log.truncateFullyAt(500)
       was.log.append([batchAt({ at: 500 })], 0)
       was.world.run(runUs)
       was.world.kill()

@@ -42,7 +42,7 @@ describe.each([['fsync'], ['pagecache']] as const)('a log that begins anew at 0 
   it.each([5, 60])('keeps its %i new records while old segments are being deleted', (count) => {
     const run = begin(flushMode)
     run.log.applyRetention(100, 0)
-    run.log.restart(0)
+    run.log.truncateFullyAt(0)
     append(run, count, 1)
     expect(new Set(epochs(run))).toEqual(new Set(['1'.repeat(count)]))
   })
@@ -50,10 +50,10 @@ describe.each([['fsync'], ['pagecache']] as const)('a log that begins anew at 0 
   it('twice keeps the last records while segments of both are being deleted', () => {
     const run = begin(flushMode)
     run.log.applyRetention(100, 0)
-    run.log.restart(0)
+    run.log.truncateFullyAt(0)
     append(run, 60, 1)
     run.log.applyRetention(60, 0)
-    run.log.restart(0)
+    run.log.truncateFullyAt(0)
     append(run, 60, 2)
     expect(new Set(epochs(run))).toEqual(new Set(['2'.repeat(60)]))
   })

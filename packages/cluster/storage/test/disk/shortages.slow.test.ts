@@ -101,8 +101,8 @@ describe.each(SHORTAGES)('a rename that fails for some seconds (%s)', (code) => 
     ['pagecache', 'a truncation', (log) => log.truncate(20), 20],
     ['fsync', 'a truncation of all', (log) => log.truncate(0), 0],
     ['pagecache', 'a truncation of all', (log) => log.truncate(0), 0],
-    ['fsync', 'a restart', (log) => log.restart(100), 100],
-    ['pagecache', 'a restart', (log) => log.restart(100), 100],
+    ['fsync', 'a restart', (log) => log.truncateFullyAt(100), 100],
+    ['pagecache', 'a restart', (log) => log.truncateFullyAt(100), 100],
   ])('delays in %s mode %s', (flushMode, _, change, end) => {
     for (const files of [/./, /log$/, /snapshot$/]) {
       const { world, directory, log, reports } = begin(1, { flushMode, observe })
@@ -285,7 +285,7 @@ it.each<FlushMode>(['fsync', 'pagecache'])(
   (flushMode) => {
     for (const operations of [/open/, /append/, /open|append/, /rename/]) {
       const { world, directory, log, reports } = begin(1, { flushMode })
-      log.restart(5)
+      log.truncateFullyAt(5)
       world.run(1_000_000)
       const batch = batchAt({ at: 3, records: 6, bytes: 600 })
       const heal = refuse(world, 'ENOMEM', operations)

@@ -146,7 +146,7 @@ describe('after a power cut that loses all unsynced data', () => {
     append(run, 20, 1)
     run.log.checkpointHighWatermark(15)
     run.world.run(61_000_000)
-    run.log.restart(1000)
+    run.log.truncateFullyAt(1000)
     run.world.until(() => run.reports.generation === 1)
     append(run, 2, 4)
     const { log, world, found } = reopen(powerCut(run))

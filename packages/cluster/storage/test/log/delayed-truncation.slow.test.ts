@@ -86,7 +86,7 @@ const CUTS: Readonly<Record<string, (run: Living) => void>> = {
   },
   'followed by a restart': ({ log }) => {
     log.truncate(17)
-    log.restart(100)
+    log.truncateFullyAt(100)
   },
 }
 
@@ -239,7 +239,7 @@ describe('a truncation below the recovery point', () => {
   it('is done to all files although the disk becomes full in the middle', () => {
     const run = durableOffset()
     const { world, log } = run
-    log.restart(0)
+    log.truncateFullyAt(0)
     append(run, 60, 2)
     let renamed = 0
     // The second new segment cannot get its name at first.

@@ -135,7 +135,7 @@ describe('a lack of file handles or memory', () => {
     log.truncate(61)
     expect(() => filler(log, 40)).toThrow(code)
     log.applyRetention(30, 0)
-    log.restart(200)
+    log.truncateFullyAt(200)
     world.run(70_000_000)
     expect(reports.error).toBeNull()
     heal()

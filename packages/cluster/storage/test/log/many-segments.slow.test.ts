@@ -100,7 +100,7 @@ describe('a log with many segments', () => {
     ['retention', retain, 1],
     ['DeleteRecords', ({ log }) => log.advanceLogStart(END - 2), 2],
     ['a truncation', ({ log }) => log.truncate(FIRST + 1), 2],
-    ['a restart', ({ log }) => log.restart(END + 5), 1],
+    ['a restart', ({ log }) => log.truncateFullyAt(END + 5), 1],
     ['its deletion', ({ directory, log }) => directory.delete(log), 0],
   ])('touches few files in each callback of %s', (_, act, left) => {
     const one = aged()
@@ -119,7 +119,7 @@ describe('a log with many segments', () => {
     world.awaitCall<void>((done) => directory.checkpoint(done))
     // A sync ends before all files are renamed.
     world.disk.fault = (operation) => void (operation === 'rename' && (world.nowUs += 10_000))
-    log.restart(5)
+    log.truncateFullyAt(5)
     world.until(() => !log.truncating)
     log.append([batchAt({ at: 5, epoch: 1 })], T0)
     world.until(() => reports.durableEnd === 6)

@@ -41,15 +41,15 @@ describe('the offsets of a log', () => {
     const offsets = new LogOffsets(INITIAL)
     offsets.promiseRecoveryPoint(80)
     offsets.promiseRecoveryPoint(70)
-    expect(offsets.promisedEnd).toBe(80)
+    expect(offsets.minRecoveredEnd).toBe(80)
     offsets.promiseLargeAppend()
     offsets.truncateTo(50)
-    expect(offsets).toMatchObject({ promisedEnd: 100, highestRecoveryPoint: 80 })
+    expect(offsets).toMatchObject({ minRecoveredEnd: 100, highestRecoveryPoint: 80 })
     offsets.advanceEnd(70)
     offsets.markDurable(70)
     offsets.markSynced(70)
     offsets.onTruncationApplied(50)
-    expect(offsets).toMatchObject({ promisedEnd: 50, highestRecoveryPoint: 50, syncedEnd: 50, durableEnd: 70 })
+    expect(offsets).toMatchObject({ minRecoveredEnd: 50, highestRecoveryPoint: 50, syncedEnd: 50, durableEnd: 70 })
   })
 
   it.each([
@@ -76,7 +76,7 @@ describe('the offsets of a log', () => {
   it.each([5, 500])('all move to a restart at %i', (at) => {
     const offsets = new LogOffsets(INITIAL)
     offsets.markReleased(50)
-    offsets.restartAt(at)
+    offsets.truncateFullyAt(at)
     expect(offsets).toMatchObject({
       start: at,
       end: at,

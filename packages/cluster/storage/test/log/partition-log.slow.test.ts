@@ -92,7 +92,7 @@ describe('a log', () => {
       const opened = openDirectory(world)
       const { log, reports } = createLog(opened)
       fill(log, world, 3, 1)
-      log.restart(21)
+      log.truncateFullyAt(21)
       log.append([batchAt({ at: 18, records: 5, epoch: 2 }), batchAt({ at: 23, epoch: 2 })], 0)
       expect([log.logStart, log.endOffset, log.generation]).toEqual([21, 24, 1])
       expect(log.inspection.segments.map(({ baseOffset: base }) => base)).toEqual([18])

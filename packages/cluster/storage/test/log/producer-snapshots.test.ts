@@ -182,7 +182,7 @@ describe('producer snapshots', () => {
     expect(names(opened)).toEqual([4, 8].map(nameOf))
     opened.log.advanceLogStart(9)
     expect(names(opened)).toEqual([nameOf(8)])
-    opened.log.restart(50)
+    opened.log.truncateFullyAt(50)
     expect(names(opened)).toEqual([])
     expect(listOfLog(opened.log).offsets).toEqual([])
     append(opened.log, 1)

@@ -47,7 +47,7 @@ describe('the index files of a segment', () => {
     const { opened, log } = shortSegments()
     expect(indexes(opened)).toHaveLength(6)
     expect(complaintsAbout(opened.world.disk, DIR)).toEqual([])
-    log.restart(50)
+    log.truncateFullyAt(50)
     opened.world.run(2_000_000)
     expect(indexes(opened)).toEqual(['00000000000000000050.index', '00000000000000000050.timeindex'])
   })

@@ -15,7 +15,7 @@ const OUTDATED_COPY_BUGS: readonly PlantedBug[] = [
       'a complete replica gives way to an outdated leader',
       [
         'cluster/replication/src/follower.ts',
-        'else if (!isOverruled && (writtenEpoch < lineEpoch || this.mayBeElected)) {',
+        'else if (!isOverruled && (writtenEpoch < lastNonIsrElectionEpoch || this.mayBeElected)) {',
         'else if (writtenEpoch < 0) {',
       ],
       // Otherwise no outdated replica becomes leader.

@@ -11,8 +11,8 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
     'what followers acknowledged to an earlier leadership counts on',
     [
       'cluster/replication/src/followers.ts',
-      '(id) => this.get(id) ?? new FollowerSession(id, isr.latest.includes(id) ? nowUs : -Infinity),',
-      '(id) =>\n        this.get(id) ??\n        Object.assign(new FollowerSession(id, isr.latest.includes(id) ? nowUs : -Infinity), (this.replica as any).kept?.get(id)),',
+      '(id) => this.get(id) ?? new FollowerState(id, isr.latest.includes(id) ? nowUs : -Infinity),',
+      '(id) =>\n        this.get(id) ??\n        Object.assign(new FollowerState(id, isr.latest.includes(id) ? nowUs : -Infinity), (this.replica as any).kept?.get(id)),',
     ],
     [
       'cluster/replication/src/leader.ts',

@@ -9,7 +9,7 @@ export const RESTORE_BUGS: readonly PlantedBug[] = [
   ...[
     bug(
       'brokers note their offsets at different times',
-      ['cluster/replication/src/leader.ts', 'this.replica.isHeld?.() === true', 'false'],
+      ['cluster/replication/src/leader.ts', 'this.replica.isHighWatermarkFrozen?.() === true', 'false'],
       [
         LOCAL_CUTS,
         'const retainsUntilUs =',

@@ -14,11 +14,11 @@ function partition(topicId: Uuid): MetadataRecord {
   const moves = { addingReplicas: [], removingReplicas: [] }
   const epochs = { leader: 1, leaderEpoch: 0, partitionEpoch: 0, leaderRecovery: 0 }
   const line = {
-    lineEpoch: 0,
+    lastNonIsrElectionEpoch: 0,
     lostFromEpoch: 0,
     lostToEpoch: 0,
     keptEpochs: [],
-    suspectEpoch: 0,
+    staleLeaderEpoch: 0,
     uncompared: [],
     rebuilding: [],
   }

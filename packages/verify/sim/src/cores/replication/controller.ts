@@ -37,7 +37,7 @@ export class ModelController {
       leaderEpoch: 0,
       partitionEpoch: 0,
       uncleanlyElected: false,
-      lineEpoch: 0,
+      lastNonIsrElectionEpoch: 0,
       lostEpochs: { from: 0, to: 0 },
       minInsyncReplicas,
     }
@@ -113,7 +113,7 @@ export class ModelController {
     if (this.isFenced(id)) return
     this.uncleanElections += 1
     const leaderEpoch = this.state.leaderEpoch + 1
-    const lost = { lineEpoch: leaderEpoch, lostEpochs: { from: 0, to: leaderEpoch } }
+    const lost = { lastNonIsrElectionEpoch: leaderEpoch, lostEpochs: { from: 0, to: leaderEpoch } }
     const alone = { leader: id, leaderEpoch, isr: [id], elr: [], uncleanlyElected: true }
     this.commit({ ...this.state, ...alone, ...lost }, false)
   }
@@ -183,7 +183,7 @@ export class ModelController {
       ...state,
       leader,
       leaderEpoch,
-      lineEpoch: isOutsider ? leaderEpoch : state.lineEpoch,
+      lastNonIsrElectionEpoch: isOutsider ? leaderEpoch : state.lastNonIsrElectionEpoch,
       isr,
       elr: isr.length >= state.minInsyncReplicas ? [] : state.elr.filter((id) => id !== leader),
     }

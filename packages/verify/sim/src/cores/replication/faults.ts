@@ -98,8 +98,8 @@ export class Faults {
         broker.step({ kind: 'logStart', offset: to })
       }),
     unwritable: (broker) => {
-      broker.act(() => broker.step({ kind: 'unfit', unwritable: true }))
-      this.later(2, () => broker.act(() => broker.step({ kind: 'unfit', unwritable: false })))
+      broker.act(() => broker.step({ kind: 'writabilityChanged', unwritable: true }))
+      this.later(2, () => broker.act(() => broker.step({ kind: 'writabilityChanged', unwritable: false })))
     },
     slowNetwork: () => {
       this.group.streams.delayUs = 60_000

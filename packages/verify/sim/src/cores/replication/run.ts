@@ -24,7 +24,7 @@ function heal(group: Group): void {
   group.streams.delayUs = 2_000
   for (const broker of group.brokers) {
     group.healControl(broker)
-    broker.act(() => broker.step({ kind: 'unfit', unwritable: false }))
+    broker.act(() => broker.step({ kind: 'writabilityChanged', unwritable: false }))
   }
 }
 
