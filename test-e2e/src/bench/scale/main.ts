@@ -43,10 +43,11 @@ const options = program(USAGE, {
 })
 const { values, say } = options
 const nodeOptions = [
-  // With V8's defaults a change takes half the time, and pauses are longer.
   ...heapFlags('server'),
   // On the command line, V8 ignores a growth factor of 1 for the young generation.
   '--max-semi-space-size=1',
+  // V8 collects the whole heap after every 64 MB of buffers. Here the messages of all nodes would count against that one limit.
+  '--external-memory-accounted-in-global-limit',
   ...(values.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${values.profile}`]),
   ...(values['whole-collections'] ? ['--no-incremental-marking', '--single-threaded-gc'] : []),
 ]
