@@ -53,6 +53,12 @@ const { values } = parseArgs({
   },
 })
 
+// A reader such as `head` has ended. The run is incomplete, so it has not passed.
+process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+  if (error.code !== 'EPIPE') throw error
+  process.exit(1)
+})
+
 process.exitCode = (await main()) ? 0 : 1
 
 async function main(): Promise<boolean> {
