@@ -115,7 +115,10 @@ class ProducerAdapter {
     const translate = (error: Error): never => {
       throw Object.assign(session.failure(error), 'maybeCommitted' in error && { maybeCommitted: true })
     }
-    const writer = await handle.opened.catch(translate)
+    const writer = await handle.opened.catch((error: Error) => {
+      if (this.current !== connected) throw disconnectingError()
+      return translate(error)
+    })
     if (this.disconnecting !== null) {
       // The client would not close before the application ends it.
       await handle.abort().catch(() => undefined)
