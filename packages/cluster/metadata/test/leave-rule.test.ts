@@ -70,8 +70,12 @@ describe('rule 1', () => {
     const hash = createHash('sha256')
     for (const base of [BASE, { ...BASE, ...unusual, leaderRecovery: 'recovering' as const }])
       for (const [partition, leaving] of cases(base))
-        // The digest has another name for one field. Logs do not store field names.
-        hash.update(JSON.stringify(leaveByRule1(partition, leaving)).replace('staleLeaderEpoch', 'doubtEpoch'))
+        // The digest has other names for two fields. Logs do not store field names.
+        hash.update(
+          JSON.stringify(leaveByRule1(partition, leaving))
+            .replace('staleLeaderEpoch', 'doubtEpoch')
+            .replace('lastNonIsrElectionEpoch', 'lineEpoch'),
+        )
     expect(hash.digest('hex')).toBe('951a86196fdc02fb35b9e2c076f0d78f1673c10ec018b02b997f80c5f88dc475')
   })
 

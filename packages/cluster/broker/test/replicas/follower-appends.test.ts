@@ -39,7 +39,7 @@ function follower() {
   let pending = 0
   const deps = { counters, world: { clock: { wallMs: () => 0 } }, pending: { addReplicated: () => pending++ } }
   const guardedLog = {
-    held: false,
+    appendsBlocked: false,
     adoptCompaction: () => {},
     tryAppend: (batches: readonly Uint8Array[]) => {
       writes.push(batches)
@@ -89,10 +89,10 @@ describe('the batches that a follower gets in one turn', () => {
   it('wait while nothing may be appended', () => {
     const { appends, writes, guardedLog, pending } = follower()
     appends.stage(SESSION, message(10, [at(10, 4)]))
-    guardedLog.held = true
+    guardedLog.appendsBlocked = true
     appends.write()
     expect(writes.length).toBe(0)
-    guardedLog.held = false
+    guardedLog.appendsBlocked = false
     appends.resume()
     expect(pending()).toBe(2)
     appends.write()
