@@ -136,7 +136,7 @@ export class GuardedLog {
   }
 
   private release(error: IoError | null): void {
-    assert(this.appendsBlocked, 'a log is released whose appends are not blocked')
+    assert(this.appendsBlocked, 'cannot unblock appends: they are not blocked')
     this.holds--
     if (error !== null) this.owner.failed(error)
     else if (this.holds === 0) this.owner.released()

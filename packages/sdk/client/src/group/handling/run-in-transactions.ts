@@ -107,7 +107,7 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       // Even if the transaction could not begin.
       progress.aborted()
       if (closed.aborted) continue
-      if (isFinal(error, begun)) throw error
+      if (stopsRun(error, begun)) throw error
       await sleep(world, backoff({ ...RETRY, world }, failures++), signal)
     }
   }
@@ -143,7 +143,7 @@ async function awaitOutcome<K, V>(
 }
 
 /** Whether the error of an aborted transaction stops the run. Most errors may be a mere consequence of losing a partition. */
-function isFinal(error: unknown, begun: readonly (readonly [OwnedPartition, number])[]): boolean {
+function stopsRun(error: unknown, begun: readonly (readonly [OwnedPartition, number])[]): boolean {
   return isAccessError(error) || isUndecided(error) || (!isTransient(error) && begun.every(([owner]) => owner.isHeld))
 }
 

@@ -122,11 +122,11 @@ export class Transactions<K, V> {
     signal: AbortSignal | undefined,
   ): Promise<T> {
     const { id, records } = this.deps
-    this.checkWanted(signal)
+    this.throwIfClosedOrAborted(signal)
     this.ready = this.becomeReady()
     // An outcome can rewind consumers, which must not happen after the caller has moved on.
     await unlessAborted(this.ready, this.undecided.length === 0 ? signal : undefined)
-    this.checkWanted(signal)
+    this.throwIfClosedOrAborted(signal)
     this.deps.begin()
     const transaction = new OpenTransaction(id.state, records)
     const stop = (): void => transaction.break(new AbortError('the transaction', signal as AbortSignal))
@@ -148,7 +148,7 @@ export class Transactions<K, V> {
     }
   }
 
-  private checkWanted(signal: AbortSignal | undefined): void {
+  private throwIfClosedOrAborted(signal: AbortSignal | undefined): void {
     if (this.closed) throw new ClosedError('the producer was closed')
     if (signal?.aborted === true) throw new AbortError('the transaction', signal)
   }
