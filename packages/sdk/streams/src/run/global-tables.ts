@@ -6,6 +6,7 @@ import { type Assignment, type ConsumedRecord, KafkaError } from '@millrace/clie
 import { preparation } from '../task/source.ts'
 import type { Store } from '../task/store.ts'
 import { Task } from '../task/task.ts'
+import { readMerged } from './merged-partitions.ts'
 import { restoreCounts, predatesRestore } from './restore-counts.ts'
 import { isTooOld } from './restore.ts'
 import { SUFFIX_SEPARATOR, State } from './state.ts'
@@ -126,9 +127,9 @@ export class GlobalTables {
     const assign = await this.positions(startedAt)
     if (signal.aborted) return
     const isLoading = !this.isLoaded
-    const consumer = this.deps.client.consumer({ assign, ...(isLoading && { until: 'end' as const }) })
-    signal.addEventListener('abort', () => consumer.close())
-    for await (const records of consumer.batches()) await this.add(records)
+    const { client } = this.deps
+    const batches = isLoading ? readMerged(client, assign, signal) : client.consumer({ assign, signal }).batches()
+    for await (const records of batches) await this.add(records)
     if (isLoading ? signal.aborted : this.closing.signal.aborted) return
     // A table that was followed is complete, however long ago its last record came.
     await this.state.write([], { completeAt: isLoading ? startedAt : Date.now() })
@@ -179,15 +180,16 @@ export class GlobalTables {
     return found
   }
 
+  /** The records belong to one topic. */
   private async add(records: readonly ConsumedRecord[]): Promise<void> {
+    const lastRecords = new Map<number, ConsumedRecord>()
     for (const record of records) {
       if (this.prepare !== null) await this.prepare(record)
       this.task.process(record)
+      lastRecords.set(record.partition, record)
     }
-    const last = records.at(-1)
-    if (last === undefined) return
     await this.state.write(this.task.commit().changes, {
-      offsets: { [partitionName(last)]: last.offset + 1 },
+      offsets: Object.fromEntries(Array.from(lastRecords.values(), (last) => [partitionName(last), last.offset + 1])),
       // Afterwards it follows the topics closely.
       ...(this.isLoaded ? { completeAt: Date.now() } : {}),
     })

@@ -1,4 +1,4 @@
-import { type Format, text } from '@millrace/client'
+import { type Format, partitionOfKey, text } from '@millrace/client'
 import { streams, Worker } from '@millrace/streams'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { startCluster, startWorker, stateFolder } from './workers.ts'
@@ -97,4 +97,23 @@ it('a global table that returns after a version without it is rebuilt, because i
   clock.mockImplementation(() => now() + 40 * 3_600_000)
   await run('rates', 'prices')
   expect(decoded).toEqual(['4', '4', '2'])
+})
+
+it('a global table loads the latest value of a key that added partitions have moved', async () => {
+  await using cluster = await startCluster({ topics: { orders: {}, prices: { partitions: 2 } }, timeoutMs: 60_000 })
+  const keys = Array.from({ length: 30 }, (_, at) => `product-${at}`)
+  const write = async (partitions: number, timestamp: number, value: (at: number) => string | null): Promise<void> => {
+    await using producer = cluster.client.producer()
+    const partition = (key: string): number => partitionOfKey(Buffer.from(key), partitions)
+    await producer.sendAll(
+      keys.map((key, at) => ({ topic: 'prices', partition: partition(key), key, value: value(at), timestamp })),
+    )
+  }
+  const latest = (at: number): string | null => (at % 3 === 0 ? null : 'new')
+  for (const minutes of [3, 2, 1]) await write(2, Date.now() - minutes * 60_000, () => 'old')
+  await cluster.client.admin.createPartitions('prices', 3)
+  await write(3, Date.now(), latest)
+  await using worker = await startWorker(cluster, shop(text), { stateDir: await stateFolder() })
+  const found = await Promise.all(keys.map(async (key) => (await worker.store('prices').get(key)) ?? null))
+  expect(found).toEqual(keys.map((_, at) => latest(at)))
 })

@@ -1,0 +1,64 @@
+import type { Assignment, Client, ConsumedRecord } from '@millrace/client'
+import { isPlausible } from '../task/event-time.ts'
+
+/** For all partitions together. */
+const PREFETCH_BYTES = 32 << 20
+
+interface Cursor {
+  readonly batches: AsyncIterator<readonly ConsumedRecord[]>
+  records: readonly ConsumedRecord[]
+  at: number
+}
+
+/**
+ * Reads partitions to their ends, each in offset order, and interleaves those of a topic by timestamp. After partitions were added, a key has its old value
+ * in one partition and its new value in another, and compaction removes neither.
+ */
+export async function* readMerged(
+  client: Client,
+  assign: readonly Assignment[],
+  signal: AbortSignal,
+): AsyncGenerator<readonly ConsumedRecord[]> {
+  for (const partitions of Map.groupBy(assign, ({ topic }) => topic).values()) {
+    if (signal.aborted) return
+    const prefetchBytes = Math.ceil(PREFETCH_BYTES / partitions.length)
+    const consumers = partitions.map((one) => client.consumer({ assign: [one], until: 'end', prefetchBytes }))
+    const close = (): void => consumers.forEach((consumer) => consumer.close())
+    signal.addEventListener('abort', close)
+    try {
+      const cursors = consumers.map((one) => ({ batches: one.batches()[Symbol.asyncIterator](), records: [], at: 0 }))
+      // A closed consumer looks like one that has reached its end.
+      for (let open = await refill(cursors); open.length > 0 && !signal.aborted; open = await refill(open))
+        yield takeOldest(open)
+    } finally {
+      signal.removeEventListener('abort', close)
+      close()
+    }
+  }
+}
+
+/** Resolves with the cursors that have a next record. */
+async function refill(cursors: readonly Cursor[]): Promise<Cursor[]> {
+  const hasRecord = ({ records, at }: Cursor): boolean => at < records.length
+  const read = async (cursor: Cursor): Promise<void> => {
+    const { value, done } = await cursor.batches.next()
+    if (done !== true) [cursor.records, cursor.at] = [value, 0]
+  }
+  await Promise.all(cursors.filter((cursor) => !hasRecord(cursor)).map(read))
+  return cursors.filter(hasRecord)
+}
+
+/** Takes records until a cursor needs its next batch. One with an implausible timestamp comes first, so that it does not delay its partition. */
+function takeOldest(cursors: readonly Cursor[]): ConsumedRecord[] {
+  const now = Date.now()
+  const nextTime = ({ records, at }: Cursor): number => {
+    const { timestamp } = records[at] as ConsumedRecord
+    return isPlausible(timestamp, now) ? timestamp : -Infinity
+  }
+  const taken: ConsumedRecord[] = []
+  for (;;) {
+    const oldest = cursors.reduce((a, b) => (nextTime(b) < nextTime(a) ? b : a))
+    taken.push(oldest.records[oldest.at++] as ConsumedRecord)
+    if (oldest.at === oldest.records.length) return taken
+  }
+}
