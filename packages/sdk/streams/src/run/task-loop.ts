@@ -106,6 +106,7 @@ export class TaskLoop implements Disposable {
     this.changelogs = new Map(subTopology.stores.map((store) => [changelogTopic(topology.name, store), store.name]))
     this.prepare = preparation(subTopology.sources)
     this.pollMs = subTopology.sinks.some(({ role }) => role === 'repartition') ? REPARTITION_POLL_MS : POLL_INTERVAL_MS
+    const writers = writerTasks(topology, subTopology, (writer) => countTasks(writer, deps.counts))
     this.task = new Task({
       application: topology.name,
       subTopology,
@@ -117,7 +118,8 @@ export class TaskLoop implements Disposable {
       idleMs,
       commitMs: settings.commitMs,
       cachedEntries: CACHED_ENTRIES,
-      writers: writerTasks(topology, subTopology, (writer) => countTasks(writer, deps.counts)),
+      // A repartition topic can have fewer partitions than another input. A task that has none of them gets no markers, and must not wait for any.
+      writers: Object.fromEntries(progress.offsets.map(({ topic }) => [topic, writers[topic] ?? []])),
       gracePeriods: deps.gracePeriods,
       checksState: written.checksState,
       times: progress.times,

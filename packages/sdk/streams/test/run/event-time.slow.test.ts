@@ -163,3 +163,18 @@ it('deletions that a table has missed in a long stop do not let the clock close 
   const [result] = await cluster.records('out', { count: 1, timeoutMs: 60_000, value: json() })
   expect(result?.value).toMatchObject({ key: 'bob', n: 3 })
 })
+
+it('windows close behind a merge whose input has more partitions than its repartition topic', async () => {
+  const records = [3, 2].map((hours) => ({ key: 'a', value: '1', timestamp: Date.now() - hours * 3_600_000 }))
+  await using cluster = await startCluster({ topics: { web: { records }, shop: { partitions: 2 } } })
+  const app = streams('app', { idle: '1s' })
+  const all = app
+    .stream('web')
+    .repartition('spread')
+    .merge(app.stream('shop'))
+    .keyBy(() => 'all')
+  all.window({ tumbling: '1h' }).aggregate('counts', { n: count() }, { emit: 'onClose' }).to('out')
+  await using _ = await startWorker(cluster, app, { stateDir: await stateFolder() })
+  const [first] = await cluster.records('out', { count: 1, timeoutMs: 30_000 })
+  expect(JSON.parse(first?.value ?? '')).toMatchObject({ n: 1 })
+})
