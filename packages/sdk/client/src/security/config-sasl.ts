@@ -60,7 +60,7 @@ function tokenSource(settings: ClientSettings, module: LoginModule | null): () =
   const clientId = settings.get(`${credentials}.id`) ?? module?.options.get('clientId')
   const clientSecret = settings.get(`${credentials}.secret`) ?? module?.options.get('clientSecret')
   const scope = settings.get('sasl.oauthbearer.scope') ?? module?.options.get('scope')
-  const urlEncode = settings.get('sasl.oauthbearer.header.urlencode')?.toLowerCase() === 'true'
+  const urlEncode = isEnabled(settings, 'sasl.oauthbearer.header.urlencode')
   if (url === null || !URL.canParse(url))
     throw settings.invalid(
       'sasl.oauthbearer.token.endpoint.url',
@@ -76,4 +76,10 @@ function tokenSource(settings: ClientSettings, module: LoginModule | null): () =
     'is missing',
     'Specify the client id and secret registered with the identity provider.',
   )
+}
+
+function isEnabled(settings: ClientSettings, key: string): boolean {
+  const value = settings.get(key)?.toLowerCase() ?? 'false'
+  if (value !== 'true' && value !== 'false') throw settings.invalid(key, 'is not a boolean', 'Use true or false.')
+  return value === 'true'
 }

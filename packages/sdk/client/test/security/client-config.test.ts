@@ -186,6 +186,16 @@ it.each([
   expect(fetched.mock.calls[0]?.[1]?.headers).toMatchObject({ authorization: `Basic ${btoa(sent)}` })
 })
 
+it('rejects a misspelled value of sasl.oauthbearer.header.urlencode', async () => {
+  const config = clientConfig({
+    'security.protocol': 'SASL_SSL',
+    'sasl.mechanism': 'OAUTHBEARER',
+    'sasl.oauthbearer.token.endpoint.url': 'https://login.example/token',
+    'sasl.oauthbearer.header.urlencode': 'ture',
+  })
+  await expect(config).rejects.toThrow('sasl.oauthbearer.header.urlencode is not a boolean')
+})
+
 it('bootstrap.servers may repeat the protocol and end with a comma', async () => {
   const servers = { 'bootstrap.servers': 'SSL://127.0.0.1:1, ' }
   expect(await clientConfig({ ...servers, 'security.protocol': 'SSL' })).toMatchObject({ bootstrap: ['127.0.0.1:1'] })
