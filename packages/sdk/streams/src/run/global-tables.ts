@@ -29,6 +29,8 @@ export class GlobalTables {
   private readonly prepare: ReturnType<typeof preparation>
   private readonly events = new EventEmitter().setMaxListeners(0)
   private isLoaded = true
+  /** How many partitions the topics had when the last read began. */
+  private partitionCount = 0
   private restarting = new AbortController()
   private readonly closing = new AbortController()
   private following: Promise<void> = Promise.resolve()
@@ -126,6 +128,9 @@ export class GlobalTables {
     const startedAt = Date.now()
     const assign = await this.positions(startedAt)
     if (signal.aborted) return
+    // Partitions that were added during a load have moved keys in the backlog, and only another load orders their values.
+    if (assign.length !== this.partitionCount) this.isLoaded = false
+    this.partitionCount = assign.length
     const isLoading = !this.isLoaded
     const { client } = this.deps
     const batches = isLoading ? readMerged(client, assign, signal) : client.consumer({ assign, signal }).batches()

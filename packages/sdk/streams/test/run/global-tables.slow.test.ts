@@ -117,3 +117,25 @@ it('a global table loads the latest value of a key that added partitions have mo
   const found = await Promise.all(keys.map(async (key) => (await worker.store('prices').get(key)) ?? null))
   expect(found).toEqual(keys.map((_, at) => latest(at)))
 })
+
+it('a global table whose topic grows during the load gets the latest value of a key that has moved', async () => {
+  const prices = { partitions: 2, records: [{ key: 'tea', value: 'first' }] }
+  await using cluster = await startCluster({ topics: { orders: {}, prices }, timeoutMs: 60_000 })
+  const keys = Array.from({ length: 30 }, (_, at) => `product-${at}`)
+  const write = async (partitions: number, value: string): Promise<void> => {
+    await using producer = cluster.client.producer()
+    const partition = (key: string): number => partitionOfKey(Buffer.from(key), partitions)
+    await producer.sendAll(keys.map((key) => ({ topic: 'prices', partition: partition(key), key, value })))
+  }
+  using join = vi.spyOn(Worker.prototype, 'join')
+  const prepareDecode = async (bytes: Uint8Array): Promise<void> => {
+    if (Buffer.from(bytes).toString() !== 'first') return
+    for (const value of ['oldest', 'older', 'old']) await write(2, value)
+    await cluster.client.admin.createPartitions('prices', 3)
+    await write(3, 'new')
+    await (join.mock.contexts[0] as Worker)['watch'].look()
+  }
+  await using worker = await startWorker(cluster, shop({ ...text, prepareDecode }), { stateDir: await stateFolder() })
+  const found = (): Promise<unknown[]> => Promise.all(keys.map((key) => worker.store('prices').get(key)))
+  await expect.poll(found, { timeout: 30_000 }).toEqual(keys.map(() => 'new'))
+})
