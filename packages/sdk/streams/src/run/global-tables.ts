@@ -2,11 +2,11 @@ import { EventEmitter, once } from 'node:events'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ErrorCode, isRetriable } from '@millrace/base'
-import { type Assignment, type ConsumedRecord, KafkaError } from '@millrace/client'
+import { type ConsumedRecord, KafkaError } from '@millrace/client'
 import { preparation } from '../task/source.ts'
 import type { Store } from '../task/store.ts'
 import { Task } from '../task/task.ts'
-import { readMerged } from './merged-partitions.ts'
+import { type Backlog, readMerged } from './merged-partitions.ts'
 import { restoreCounts, predatesRestore } from './restore-counts.ts'
 import { isTooOld } from './restore.ts'
 import { SUFFIX_SEPARATOR, State } from './state.ts'
@@ -15,6 +15,8 @@ import { backoffMs } from './task-runner.ts'
 import { resolveStateDir } from './task-state.ts'
 
 const CACHED_ENTRIES = 10_000
+/** After a longer outage the tables are compared with their topics again, because tombstones may be gone. It is within the margin of `isTooOld`. */
+const OUTAGE_MS = 600_000
 
 interface GlobalTablesDeps extends Omit<TaskDeps, 'global'> {
   /** Resolves when no task processes records. They continue when the tables are `loaded`. */
@@ -23,6 +25,8 @@ interface GlobalTablesDeps extends Omit<TaskDeps, 'global'> {
 
 /** The global tables of a worker: it reads all partitions of their topics. Tasks and queries wait while a table is loaded or rebuilt. */
 export class GlobalTables {
+  /** By topic: how many partitions are read. A recreated topic may have fewer than when the worker started. */
+  readonly counts = new Map<string, number>()
   private readonly deps: GlobalTablesDeps
   private readonly state: State
   private readonly task: Task
@@ -126,14 +130,17 @@ export class GlobalTables {
   private async read(): Promise<void> {
     const { signal } = (this.restarting = new AbortController())
     const startedAt = Date.now()
-    const assign = await this.positions(startedAt)
+    const backlogs = await this.positions(startedAt)
     if (signal.aborted) return
+    const assign = backlogs.map(({ assignment }) => assignment)
     // Partitions that were added during a load have moved keys in the backlog, and only another load orders their values.
     if (assign.length !== this.partitionCount) this.isLoaded = false
     this.partitionCount = assign.length
     const isLoading = !this.isLoaded
     const { client } = this.deps
-    const batches = isLoading ? readMerged(client, assign, signal) : client.consumer({ assign, signal }).batches()
+    const batches = isLoading
+      ? readMerged(client, backlogs, signal)
+      : client.consumer({ assign, signal, giveUpAfterMs: OUTAGE_MS }).batches()
     for await (const records of batches) await this.add(records)
     if (isLoading ? signal.aborted : this.closing.signal.aborted) return
     // A table that was followed is complete, however long ago its last record came.
@@ -143,16 +150,17 @@ export class GlobalTables {
   }
 
   /** Where to resume. A table is rebuilt if its topic was recreated or restored, or has removed tombstones that the state has not seen. */
-  private async positions(now: number): Promise<Assignment[]> {
+  private async positions(now: number): Promise<Backlog[]> {
     const { state } = this
     const { signal } = this.closing
     const { topology, client } = this.deps
     const topics = topology.globals.sources.map(({ topic }) => topic)
     // All tables share `completeAt`, so one that this version does not read would look current after a rollback.
     for (const topic of Object.keys(state.position.changelogs)) if (!topics.includes(topic)) await state.clear(topic)
-    const found: Assignment[] = []
+    const found: Backlog[] = []
     for (const described of await client.admin.describeTopics(topics, { signal })) {
       const { name: topic, topicId, partitions } = described
+      this.counts.set(topic, partitions.length)
       const restores = restoreCounts([described])
       const topicPartitions = partitions.map((_, partition) => ({ topic, partition }))
       const earliest = await client.admin.partitionOffsets(topicPartitions, 'earliest', { signal })
@@ -176,11 +184,10 @@ export class GlobalTables {
       }
       // It has no changelog, so a changelog position marks that the table was cleared completely.
       await state.write([], { changelogs: { [topic]: 0 }, topicIds: { [topic]: topicId }, restores })
-      for (const [at, topicPartition] of topicPartitions.entries())
-        found.push({
-          ...topicPartition,
-          from: { offset: state.position.offsets[partitionName(topicPartition)] ?? earliest[at] ?? 0 },
-        })
+      for (const [at, topicPartition] of topicPartitions.entries()) {
+        const offset = state.position.offsets[partitionName(topicPartition)] ?? earliest[at] ?? 0
+        found.push({ assignment: { ...topicPartition, from: { offset } }, end: ends[at] ?? 0 })
+      }
     }
     return found
   }

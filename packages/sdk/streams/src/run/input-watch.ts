@@ -1,7 +1,7 @@
 import { type Logger, MillraceError } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { type RestoreCounts, restoreCounts, predatesRestore } from './restore-counts.ts'
-import { findTopics, type PartitionCounts } from './topics.ts'
+import { findTopics } from './topics.ts'
 
 const POLL_INTERVAL_MS = 10_000
 
@@ -9,9 +9,10 @@ export interface InputWatchDeps {
   readonly client: Client
   /** The topics that are read, and that of the stored topology. */
   readonly topics: readonly string[]
-  readonly counts: PartitionCounts
+  /** How many partitions of a topic the worker reads; infinite if new ones do not matter. */
+  readonly partitionCount: (topic: string) => number
   readonly log: Logger
-  /** Refreshes `counts`. If it rejects, the next check calls it again. */
+  /** Refreshes the partition counts. If it rejects, the next check calls it again. */
   readonly changed: (change: 'grown' | 'restored') => Promise<void>
 }
 
@@ -56,10 +57,10 @@ export class InputWatch {
   }
 
   private async compare(): Promise<void> {
-    const { client, topics, counts, changed } = this.deps
+    const { client, topics, partitionCount, changed } = this.deps
     const present = await findTopics(client, topics, { signal: this.closing.signal })
     const restores = restoreCounts(present)
-    const hasGrown = present.some(({ name, partitions }) => partitions.length > (counts.get(name) ?? Infinity))
+    const hasGrown = present.some(({ name, partitions }) => partitions.length > partitionCount(name))
     if (predatesRestore({ restores: this.restores }, restores)) await changed('restored')
     else if (hasGrown) await changed('grown')
     this.isClusterEmpty = present.length === 0

@@ -1,8 +1,15 @@
-import type { Assignment, Client, ConsumedRecord } from '@millrace/client'
+import type { Assignment, Client, ConsumedRecord, Consumer } from '@millrace/client'
 import { isPlausible } from '../task/event-time.ts'
+import { checkReached } from './restore.ts'
 
 /** For all partitions together. */
 const PREFETCH_BYTES = 32 << 20
+
+/** A partition, and the offset that a load must at least reach. */
+export interface Backlog {
+  readonly assignment: Assignment
+  readonly end: number
+}
 
 interface Cursor {
   readonly batches: AsyncIterator<readonly ConsumedRecord[]>
@@ -16,17 +23,23 @@ interface Cursor {
  */
 export async function* readMerged(
   client: Client,
-  assign: readonly Assignment[],
+  backlogs: readonly Backlog[],
   signal: AbortSignal,
 ): AsyncGenerator<readonly ConsumedRecord[]> {
-  for (const partitions of Map.groupBy(assign, ({ topic }) => topic).values()) {
+  for (const partitions of Map.groupBy(backlogs, ({ assignment }) => assignment.topic).values()) {
     if (signal.aborted) return
     const prefetchBytes = Math.ceil(PREFETCH_BYTES / partitions.length)
-    const consumers = partitions.map((one) => client.consumer({ assign: [one], until: 'end', prefetchBytes }))
+    const consumers = partitions.map((one) =>
+      client.consumer({ assign: [one.assignment], until: 'end', prefetchBytes }),
+    )
     const close = (): void => consumers.forEach((consumer) => consumer.close())
     signal.addEventListener('abort', close)
     try {
-      const cursors = consumers.map((one) => ({ batches: one.batches()[Symbol.asyncIterator](), records: [], at: 0 }))
+      const cursors = partitions.map((one, at) => ({
+        batches: readBacklog(consumers[at] as Consumer, one, signal),
+        records: [],
+        at: 0,
+      }))
       // A closed consumer looks like one that has reached its end.
       for (let open = await refill(cursors); open.length > 0 && !signal.aborted; open = await refill(open))
         yield takeOldest(open)
@@ -35,6 +48,15 @@ export async function* readMerged(
       close()
     }
   }
+}
+
+async function* readBacklog(
+  consumer: Consumer,
+  { assignment, end }: Backlog,
+  signal: AbortSignal,
+): AsyncGenerator<readonly ConsumedRecord[]> {
+  yield* consumer.batches()
+  if (!signal.aborted) checkReached(consumer, assignment.topic, end)
 }
 
 /** Resolves with the cursors that have a next record. */

@@ -1,4 +1,5 @@
-import type { Client, ConsumedRecord } from '@millrace/client'
+import { MillraceError } from '@millrace/base'
+import type { Client, ConsumedRecord, Consumer } from '@millrace/client'
 import { isEnvironmentError } from '../errors.ts'
 import { DELETE_RETENTION_MS } from '../graph/describe.ts'
 import { changelogTopic, type SubTopology } from '../graph/topology.ts'
@@ -15,6 +16,15 @@ const TOMBSTONES_KEPT_MS = DELETE_RETENTION_MS - 3_600_000
 /** Whether compaction may have removed tombstones that the state has not seen. */
 export function isTooOld(completeAt: number, now: number): boolean {
   return now - completeAt > TOMBSTONES_KEPT_MS
+}
+
+/** Throws unless the consumer of one partition has reached `end`. Its iteration also ends without an error when its client is closed. */
+export function checkReached({ position }: Consumer, topic: string, end: number): void {
+  if ((position[0]?.offset ?? 0) >= end) return
+  throw new MillraceError('REQUEST_REFUSED', `Reading ${topic} stopped before offset ${end}.`, {
+    retriable: true,
+    fix: 'Close the worker before its client. The next attempt reads the remaining records.',
+  })
 }
 
 export interface RestoreContext extends TaskScope {
@@ -143,6 +153,7 @@ async function read(
     if (next >= end) break
   }
   signal.throwIfAborted()
+  if (next < end) checkReached(consumer, topic, end)
   done(end - next)
 }
 

@@ -104,7 +104,7 @@ export class Worker implements AsyncDisposable {
     })
     this.watch = new InputWatch({
       client,
-      counts,
+      partitionCount: (topic) => Math.min(counts.get(topic) ?? Infinity, this.globals?.counts.get(topic) ?? Infinity),
       topics: [...[...topology.parts, topology.globals].flatMap(inputTopics), `${topology.name}-topology`],
       log: settings.log,
       changed: (change) => this.adapt(change),
