@@ -145,6 +145,16 @@ export function hasTtl(node: Node): boolean {
   return node.kind === 'step' && 'ttl' in node.settings
 }
 
+/** The names of the nodes whose results go on to look up a value in a table, or a version of `asOf`. */
+export function upstreamOfLookups({ steps }: SubTopology): ReadonlySet<string> {
+  const found = new Set<string>()
+  for (const { name, type, inputs } of steps.toReversed()) {
+    const isLookup = type === 'lookup' || type === 'asOf'
+    if (isLookup || found.has(name)) for (const { node } of isLookup ? inputs.slice(0, 1) : inputs) found.add(node)
+  }
+  return found
+}
+
 /** The nodes whose rows or state a node reads. */
 function dependencies(node: Node, nodes: readonly Node[]): string[] {
   const reads = node.kind === 'step' ? node.reads : []

@@ -1,6 +1,6 @@
 import type { ConsumedRecord } from '@millrace/client'
 import type { Receive, SinkNode, StepNode, Input } from '../graph/node.ts'
-import { changelogTopic, hasTtl, inputsOf, type SubTopology } from '../graph/topology.ts'
+import { changelogTopic, hasTtl, inputsOf, type SubTopology, upstreamOfLookups } from '../graph/topology.ts'
 import type { Row } from '../row.ts'
 import { Changes } from './changes.ts'
 import {
@@ -368,14 +368,15 @@ function stepWatermarks(
   const partitions = new Map<string, Watermark>(sources.map(({ node, watermark }) => [node.name, watermark]))
   const stored = Object.assign({}, ...Object.values(times)) as ChannelTimes
   const steps = new Map<string, StepWatermark>()
-  // The clock must not expire a value that the backlog of another input still has to look up.
+  // The clock must not expire a value that the backlog of another input still has to look up, or emit a result that looks up a value in that backlog.
+  const lookingUp = upstreamOfLookups(subTopology)
   const backlogTime = (): number => Math.min(...sources.map((source) => source.backlogTime))
   for (const node of subTopology.nodes) {
     if (node.kind === 'source') continue
     const { lateMs = 0, delayMs = 0 } = node.kind === 'step' ? node : {}
     const inputs = node.inputs.flatMap((input) => partitions.get(input.node) ?? steps.get(input.node) ?? [])
     const reached = restoredTime(stored[node.name + STEP_SUFFIX]?.[0], now)
-    const clockLimit = hasTtl(node) ? backlogTime : undefined
+    const clockLimit = hasTtl(node) || lookingUp.has(node.name) ? backlogTime : undefined
     steps.set(node.name, new StepWatermark(inputs, { lateMs, delayMs, clockLimit }, reached))
   }
   return steps

@@ -56,7 +56,7 @@ function maybeRepartitioned(random: Random): (ids: Ids, side?: keyof Sides) => I
   return (ids, side = 'left') => (sides[side] ? ids.repartition(`keyed-${side}`) : ids)
 }
 
-const PROGRAMS: Readonly<Record<string, (random: Random, ttl: number) => Program>> = {
+const PROGRAMS = {
   'join with a TTL': (random, ttl) => {
     const table = expiringTable(random, ttl)
     return {
@@ -91,6 +91,19 @@ const PROGRAMS: Readonly<Record<string, (random: Random, ttl: number) => Program
     build: (read) => read('left').asOf('joined', read('right'), { kind: 'left', keep: '1d' }, pair),
     expected: validPairs,
   }),
+  'asOf after a window': (random) => {
+    const sizeMs = random.pick([1, 10, 60]) * MINUTE
+    const atWindowEnd = (one: Arrival): Arrival => ({ ...one, timestamp: one.at - (one.at % sizeMs) + sizeMs - 1 })
+    return {
+      build: (read) =>
+        read('left')
+          .window({ tumbling: sizeMs })
+          .aggregate('windows', { all: collect<number>() }, { emit: 'onClose' })
+          .flatMap(({ all }) => all)
+          .asOf('joined', read('right'), { kind: 'left', keep: '1d' }, pair),
+      expected: ({ left, right }) => validPairs({ left: left.map(atWindowEnd), right }),
+    }
+  },
   'deduplication with timers': (random, ttl) => {
     const [waitMs, keyed] = [random.int(0, 30) * MINUTE + 15_000, maybeRepartitioned(random)]
     return {
@@ -123,7 +136,9 @@ const PROGRAMS: Readonly<Record<string, (random: Random, ttl: number) => Program
     },
     expected: ({ left, right }) => [...left, ...right].map(({ value }) => JSON.stringify(value)),
   }),
-}
+} satisfies Record<string, (random: Random, ttl: number) => Program>
+
+type ProgramName = keyof typeof PROGRAMS
 
 function randomArrivals(random: Random, { delays }: Program): Arrival[] {
   let at = START + HOUR
@@ -141,12 +156,13 @@ function topology({ build }: Program, version: number): Topology {
   return app.topology()
 }
 
-/** How the results for a seed differ from plain code; empty if they do not. */
-export function backlogFaults(seed: number): string[] {
+/** How the results for a seed differ from plain code; empty if they do not. With `pinned`, a seed keeps its program when others are added. */
+export function backlogFaults(seed: number, pinned?: ProgramName): string[] {
   const random = new Random(seed + 0.75)
-  const [name, create] = random.pick(Object.entries(PROGRAMS))
+  const drawn = random.pick(Object.keys(PROGRAMS) as ProgramName[])
+  const name = pinned ?? drawn
   // Records arrive at whole minutes, so none races with an expiry.
-  const program = create(random, random.int(1, 20) * MINUTE + 30_000)
+  const program: Program = PROGRAMS[name](random, random.int(1, 20) * MINUTE + 30_000)
   const arrivals = randomArrivals(random, program)
   const end = (arrivals.at(-1) as Arrival).at
   const someTimes = (): number[] => arrivals.filter(() => random.chance(0.1)).map(({ at }) => at - 500)

@@ -9,7 +9,7 @@ import { incompleteWindows } from './repeats.ts'
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: 12 * inject('depth') }, (_, at) => FIRST + at)
 /** The search has found a fault with each of these, and with the seeds that the other tests list. */
-const FOUND = [1_049_687_441, 446_078_067, 307_131_033]
+const FOUND = [1_049_687_441, 446_078_067, 307_131_033, 1_827_259_987]
 
 it(`the results of random programs do not depend on when they run (MILLRACE_SEED=${FIRST})`, () => {
   for (const seed of [...FOUND, ...SEEDS]) {
@@ -31,8 +31,18 @@ it(`a final result is final and complete, whatever arrives or changes (MILLRACE_
 })
 
 it(`joins, TTLs and timers have the same results in a backlog as live (MILLRACE_SEED=${FIRST})`, () => {
-  for (const seed of [1, 2, 3, 9, 11, 15, 51, 194, ...SEEDS])
-    expect({ seed, faults: backlogFaults(seed) }).toMatchObject({ faults: [] })
+  for (const seed of SEEDS) expect({ seed, faults: backlogFaults(seed) }).toMatchObject({ faults: [] })
+})
+
+it.each([
+  ['join with a TTL', [1, 15]],
+  ['asOf with a TTL', [2]],
+  ['join of tables with a TTL', [11, 51, 194]],
+  ['asOf after a window', [3, 29]],
+  ['deduplication with timers', [3]],
+  ['merges that a new version renumbers', [9]],
+] as const)('a backlog changes no result: %s', (program, seeds) => {
+  for (const seed of seeds) expect({ seed, faults: backlogFaults(seed, program) }).toMatchObject({ faults: [] })
 })
 
 it(`functions that throw and topics that refuse records cost only what has failed (MILLRACE_SEED=${FIRST})`, () => {
