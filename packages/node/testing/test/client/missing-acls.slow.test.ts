@@ -253,3 +253,26 @@ describe.each(Object.entries(SCENARIOS))('%s', (_, { application, run }) => {
     180_000,
   )
 })
+
+test.each(['partitionOffsets', 'describeTopic'] as const)(
+  'a scan of dead letters that loses its ACL before %s asks for read, not describe',
+  async (lookup) => {
+    const user = `scan-${lookup}`
+    const { dead } = namesWith(user)
+    const acl = { principal: `User:${user}`, resourceType: 'topic', resourceName: dead, operation: 'read' } as const
+    await admin.createTopic({ name: dead })
+    await cluster.send(dead, [{ value: 'bad' }])
+    await cluster.addApplication({ user, kind: 'consumer', topics: [dead] })
+    await using client = createClientIn(PROCESS, cluster.login(user).connection)
+    const original = client.admin[lookup].bind(client.admin) as (...args: unknown[]) => Promise<never>
+    let lookups = 0
+    vi.spyOn(client.admin, lookup).mockImplementation(async (...args: unknown[]) => {
+      if (JSON.stringify(args[0]).includes(`"${dead}"`) && ++lookups === 2) {
+        await admin.acls.delete([acl])
+        await vi.waitFor(async () => expect(await admin.acls.list(acl)).toEqual([]), LONG_WAIT)
+      }
+      return original(...args)
+    })
+    await expect(client.deadLetters.list(dead)).rejects.toThrow(`--topic ${dead} --allow read`)
+  },
+)

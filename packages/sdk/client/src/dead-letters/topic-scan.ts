@@ -10,7 +10,7 @@ import type { ProducerOptions } from '../producer/options.ts'
 import type { Producer } from '../producer/producer.ts'
 import type { ConsumedRecord } from '../records/record.ts'
 import { withRetries } from '../retry.ts'
-import { AuthorizationError } from '../security/authorization-error.ts'
+import { AuthorizationError, needing, rethrowNeeding } from '../security/authorization-error.ts'
 
 /** The parts of a client that dead letters need. */
 export interface ClientDeps {
@@ -49,7 +49,7 @@ export async function committedRanges(
         if (offset >= (minOffsets[partition] ?? 0)) return offset
         throw new MillraceError('TIMED_OUT', `${what} has an open transaction`, { retriable: true })
       }),
-    )
+    ).catch(rethrowNeeding('read'))
   const ends = await offsets('last-stable', stableTo === 'latest' ? await offsets('latest') : [stableTo])
   const starts = await offsets('earliest')
   return ends.map((end, partition) => ({ partition, start: Math.min(end, starts[partition] ?? 0), end }))
@@ -81,7 +81,7 @@ export async function* scan(
       yield batch
     }
   } catch (error) {
-    if (!(error instanceof KafkaError) || error.code !== ErrorCode.OFFSET_OUT_OF_RANGE) throw error
+    if (!(error instanceof KafkaError) || error.code !== ErrorCode.OFFSET_OUT_OF_RANGE) throw needing('read', error)
     throw new MillraceError('REQUEST_REFUSED', `Records were deleted before they could be read: ${error.message}`, {
       cause: error,
       fix: `Run again for the remaining records. If they expire too soon, raise the retention of topic ${topic}.`,
