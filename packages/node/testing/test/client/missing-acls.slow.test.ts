@@ -269,7 +269,7 @@ test.each(['partitionOffsets', 'describeTopic'] as const)(
     vi.spyOn(client.admin, lookup).mockImplementation(async (...args: unknown[]) => {
       if (JSON.stringify(args[0]).includes(`"${dead}"`) && ++lookups === 2) {
         await admin.acls.delete([acl])
-        await vi.waitFor(async () => expect(await admin.acls.list(acl)).toEqual([]), LONG_WAIT)
+        await vi.waitUntil(async () => (await admin.acls.list(acl)).length === 0, LONG_WAIT)
       }
       return original(...args)
     })
