@@ -16,7 +16,7 @@ import { resolveStateDir } from './task-state.ts'
 
 const CACHED_ENTRIES = 10_000
 /** After a longer outage the tables are compared with their topics again, because tombstones may be gone. It is within the margin of `isTooOld`. */
-const OUTAGE_MS = 600_000
+const MAX_OUTAGE_MS = 600_000
 
 interface GlobalTablesDeps extends Omit<TaskDeps, 'global'> {
   /** Resolves when no task processes records. They continue when the tables are `loaded`. */
@@ -25,8 +25,7 @@ interface GlobalTablesDeps extends Omit<TaskDeps, 'global'> {
 
 /** The global tables of a worker: it reads all partitions of their topics. Tasks and queries wait while a table is loaded or rebuilt. */
 export class GlobalTables {
-  /** By topic: how many partitions are read. A recreated topic may have fewer than when the worker started. */
-  readonly counts = new Map<string, number>()
+  private readonly counts = new Map<string, number>()
   private readonly deps: GlobalTablesDeps
   private readonly state: State
   private readonly task: Task
@@ -34,7 +33,7 @@ export class GlobalTables {
   private readonly events = new EventEmitter().setMaxListeners(0)
   private isLoaded = true
   /** How many partitions the topics had when the last read began. */
-  private partitionCount = 0
+  private assignedCount = 0
   private restarting = new AbortController()
   private readonly closing = new AbortController()
   private following: Promise<void> = Promise.resolve()
@@ -88,6 +87,11 @@ export class GlobalTables {
     return this.task.store(name)
   }
 
+  /** How many partitions of a topic are read. A recreated topic may have fewer than when the worker started. */
+  partitionCount(topic: string): number | undefined {
+    return this.counts.get(topic)
+  }
+
   /** For queries; null while a table is incomplete. */
   get loadedState(): State | null {
     return this.isLoaded ? this.state : null
@@ -133,14 +137,14 @@ export class GlobalTables {
     const backlogs = await this.positions(startedAt)
     if (signal.aborted) return
     const assign = backlogs.map(({ assignment }) => assignment)
-    // Partitions that were added during a load have moved keys in the backlog, and only another load orders their values.
-    if (assign.length !== this.partitionCount) this.isLoaded = false
-    this.partitionCount = assign.length
+    // After partitions are added, a key can have values in two of them. Only a load applies those in timestamp order.
+    if (assign.length !== this.assignedCount) this.isLoaded = false
+    this.assignedCount = assign.length
     const isLoading = !this.isLoaded
     const { client } = this.deps
     const batches = isLoading
       ? readMerged(client, backlogs, signal)
-      : client.consumer({ assign, signal, giveUpAfterMs: OUTAGE_MS }).batches()
+      : client.consumer({ assign, signal, giveUpAfterMs: MAX_OUTAGE_MS }).batches()
     for await (const records of batches) await this.add(records)
     if (isLoading ? signal.aborted : this.closing.signal.aborted) return
     // A table that was followed is complete, however long ago its last record came.

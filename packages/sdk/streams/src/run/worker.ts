@@ -104,7 +104,8 @@ export class Worker implements AsyncDisposable {
     })
     this.watch = new InputWatch({
       client,
-      partitionCount: (topic) => Math.min(counts.get(topic) ?? Infinity, this.globals?.counts.get(topic) ?? Infinity),
+      partitionCount: (topic) =>
+        Math.min(counts.get(topic) ?? Infinity, this.globals?.partitionCount(topic) ?? Infinity),
       topics: [...[...topology.parts, topology.globals].flatMap(inputTopics), `${topology.name}-topology`],
       log: settings.log,
       changed: (change) => this.adapt(change),

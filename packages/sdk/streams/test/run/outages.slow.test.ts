@@ -6,7 +6,7 @@ import { connectionFor } from './application.ts'
 import { startCluster, startWorker, stateFolder } from './workers.ts'
 
 const TOPICS = { orders: {}, prices: { records: [{ key: 'tea', value: '4' }] } }
-const PATIENT = { timeout: 30_000 }
+const LONG_WAIT = { timeout: 30_000 }
 
 function shop(onPrice: (price: string) => unknown = () => undefined): App {
   const app = streams('shop')
@@ -67,7 +67,7 @@ it('a worker that was cut off for days rebuilds its global table, because tombst
   using consumers = vi.spyOn(client, 'consumer')
   await using worker = await shop((price) => prices.push(price)).run({ client, stateDir: await stateFolder() })
   await cluster.send('prices', [{ key: 'milk', value: '2' }])
-  await expect.poll(() => worker.store('prices').get('milk'), PATIENT).toBe('2')
+  await expect.poll(() => worker.store('prices').get('milk'), LONG_WAIT).toBe('2')
   const at = consumers.mock.calls.findLastIndex((call) => JSON.stringify(call).includes('prices'))
   const { cursor } = consumers.mock.results[at]?.value.fetchLoop.owned[0] ?? {}
   using failed = vi.spyOn(cursor, 'recordFailure').mockReturnValue({ failingMs: 2 * 86_400_000, unknownTopicMs: null })
@@ -76,9 +76,9 @@ it('a worker that was cut off for days rebuilds its global table, because tombst
   isCut = true
   for (const socket of sockets) socket.destroy()
   await cluster.client.producer().send({ topic: 'prices', key: 'rum', value: '9', timestamp: now() })
-  await expect.poll(() => failed.mock.calls.length, PATIENT).toBeGreaterThan(0)
+  await expect.poll(() => failed.mock.calls.length, LONG_WAIT).toBeGreaterThan(0)
   isCut = false
-  await expect.poll(() => prices, PATIENT).toContain('9')
+  await expect.poll(() => prices, LONG_WAIT).toContain('9')
   expect(prices).toEqual(['4', '2', '4', '2', '9'])
 })
 
@@ -89,11 +89,11 @@ it('a global table reads the new partition of a topic that was recreated with fe
   await admin.deleteTopic('prices')
   await admin.createTopic({ name: 'prices', partitions: 1 })
   await cluster.send('prices', [{ key: 'tea', value: '4', partition: 0 }])
-  await expect.poll(() => worker.store('prices').get('tea'), PATIENT).toBe('4')
+  await expect.poll(() => worker.store('prices').get('tea'), LONG_WAIT).toBe('4')
   await cluster.send('prices', [{ key: 'tea', value: '5', partition: 0 }])
-  await expect.poll(() => worker.store('prices').get('tea'), PATIENT).toBe('5')
+  await expect.poll(() => worker.store('prices').get('tea'), LONG_WAIT).toBe('5')
   await admin.createPartitions('prices', 2)
   await cluster.send('prices', [{ key: 'milk', value: '2', partition: 1 }])
   await worker['watch'].look()
-  await expect.poll(() => worker.store('prices').get('milk'), PATIENT).toBe('2')
+  await expect.poll(() => worker.store('prices').get('milk'), LONG_WAIT).toBe('2')
 })
