@@ -17,6 +17,7 @@ npm test -- PACKAGE...       all tests of packages, the slow ones included; or o
 npm run lint                 types of the tests, and the lint rules that need types
 
   --suite NAME,...       only the tests of these suites: ${Object.keys(SUITES).join(', ')}
+  --name PATTERN         only the tests whose names match this regular expression
   --workers N            the number of test files at once (default: two for each core)
   --coverage             prints the line coverage of each package, and writes coverage/coverage-final.json
   --times FILE           appends the seconds and the path of each test file
@@ -25,6 +26,7 @@ npm run lint                 types of the tests, and the lint rules that need ty
 
 const { values, positionals } = parseOptions(USAGE, {
   suite: { type: 'string' },
+  name: { type: 'string' },
   workers: { type: 'string' },
   coverage: { type: 'boolean', default: false },
   times: { type: 'string' },
@@ -99,6 +101,7 @@ async function runTests(): Promise<SuitesResult | null> {
   const result = await runSuites({
     suites,
     filters,
+    namePattern: values.name,
     workers,
     coverage: values.coverage,
     output: status.output,
@@ -137,7 +140,7 @@ const seconds = performance.now() / 1000
 const { files = [], coverage = [] } = tested ?? {}
 for (const { package: name, covered, lines } of coverage)
   print(`${name.padEnd(24)}${((100 * covered) / lines).toFixed(1).padStart(6)} %  ${covered} of ${lines} lines`)
-await printSkipped(files)
+if (values.name === undefined) await printSkipped(files)
 if (seconds > budgetSeconds) printOverBudget(seconds, files)
 if (values.times !== undefined)
   appendFileSync(values.times, files.map((file) => `${file.seconds.toFixed(1)} ${file.path}\n`).join(''))

@@ -4,6 +4,13 @@ import { bundled } from '../../packages/cli/test/bundle.ts'
 import { WorkerPool } from '../../packages/verify/sim/src/run/jobs.ts'
 import { type ManyOptions, runMany } from '../../packages/verify/sim/src/run/many.ts'
 import { ROOT } from '../workspace.ts'
+import { parseOptions } from './options.ts'
+
+const USAGE = `npm run sim:ci    the fixed seeds of the simulator
+
+  --sample   only the first tenth of the seeds of each scenario`
+
+const { values } = parseOptions(USAGE, { sample: { type: 'boolean', default: false } })
 
 const RUNS: readonly (Omit<ManyOptions, 'seconds'> & { readonly first: number })[] = [
   { first: 1, count: 30, repeat: 10 },
@@ -22,7 +29,9 @@ const RUNS: readonly (Omit<ManyOptions, 'seconds'> & { readonly first: number })
 const worker = await bundled(ROOT, 'packages/verify/sim/src/run/worker.ts')
 using pool = new WorkerPool(2, pathToFileURL(worker))
 const results: string[] = []
-for (const run of RUNS) {
+for (const whole of RUNS) {
+  // A sample cannot reach every rare path.
+  const run = values.sample ? { ...whole, count: Math.ceil(whole.count / 10), probes: false } : whole
   const name = `seeds ${run.first} to ${run.first + run.count - 1} of ${run.scenario ?? 'random plans'}`
   process.stdout.write(`\nRunning ${name}\n`)
   const passed = await runMany({ ...run, seconds: null }, pool)

@@ -39,6 +39,8 @@ export interface SuitesOptions {
   readonly suites: readonly string[]
   /** Only files with one of these texts in their paths run; all if there is none. */
   readonly filters: readonly string[]
+  /** Only tests whose names match this regular expression run. */
+  readonly namePattern: string | undefined
   readonly workers: number | undefined
   readonly coverage: boolean
   /** Where Vitest writes. */
@@ -85,10 +87,15 @@ export async function runSuites(options: SuitesOptions): Promise<SuitesResult> {
     project: [...options.suites],
     reporters: [new FailuresOnly(), results],
     coverage: { enabled: options.coverage },
+    ...(options.namePattern === undefined ? {} : { testNamePattern: options.namePattern }),
     ...(options.workers === undefined ? {} : { maxWorkers: options.workers }),
   }
   const vitest = await startVitest([...options.filters], settings, {}, { stdout: options.output })
   await vitest.close()
+  if (options.namePattern !== undefined && files.every((file) => file.passed + file.failed === 0)) {
+    options.output.write(`No test that matches "${options.namePattern}" has run. Check the value of --name.\n`)
+    passed = false
+  }
   // Vitest sets the exit code for errors that no reporter receives.
   return { passed: passed && !process.exitCode, seconds: (performance.now() - started) / 1000, files, coverage }
 }
