@@ -13,30 +13,38 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  ci:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 90
+  run:
+    uses: ./.github/workflows/jobs.yaml
+    with:
+      level: run
+      jobs: '["test", "lint", "seeds", "releases", "packages", "parts", "containers"]'
+
+  # The checkout always runs on Node 24, so the other versions are tested with the packed libraries.
+  smoke:
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 20
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-24.04, windows-2025, macos-15]
+        node: ['22.15.0', '24', latest]
+    defaults:
+      run:
+        shell: bash
     steps:
       - uses: actions/checkout@v5
         with:
-          # The upgrade tests run released commits.
-          fetch-depth: 0
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: ${{ matrix.node }}
           package-manager-cache: false
-      # Maven, Helm, Chromium and a Docker engine come with the runner.
-      - uses: actions/setup-java@v5
-        with:
-          distribution: temurin
-          java-version: 17
-      # Tests install further versions of the databases with it.
-      - uses: mamba-org/setup-micromamba@v2
-      - uses: actions/cache@v4
-        with:
-          path: |
-            ~/.cache/millrace-tests
-            ~/.m2/repository
-          key: millrace-tests-${{ runner.os }}-${{ hashFiles('scripts/setup/*', 'packages/verify/test-servers/servers/*') }}
-      - run: .ci/run
+      - run: npm run pack:packages -- "$RUNNER_TEMP/smoke"
+      - run: cp test-e2e/test/programs/first-program.ts "$RUNNER_TEMP/smoke/program.mts"
+      - working-directory: ${{ runner.temp }}/smoke
+        run: |
+          npm init --yes
+          npm install --ignore-scripts ./*.tgz typescript@5 @types/node@22
+          npx millrace --version
+          npx tsc --strict --skipLibCheck --target es2022 --module nodenext program.mts
+          node program.mjs | grep 'read 20 orders'

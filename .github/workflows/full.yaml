@@ -1,0 +1,16 @@
+name: Full CI
+
+on:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  full:
+    uses: ./.github/workflows/jobs.yaml
+    with:
+      level: full
+      jobs: '["test", "lint", "seeds", "slow", "processes", "connectors", "chaos", "containers"]'
