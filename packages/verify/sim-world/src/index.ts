@@ -2,6 +2,7 @@ export type {
   PersistentFault,
   DiskCopy,
   DiskFaults,
+  DiskSpeed,
   FaultBudget,
   Incarnation,
   Network,

@@ -81,6 +81,16 @@ export interface DiskFaults {
   readonly garbagePercent: number
 }
 
+/** The limits of a disk that serves its requests in order. A request occupies it for the longer of its two costs. */
+export interface DiskSpeed {
+  readonly bytesPerSecond: number
+  readonly iops: number
+  /** The time that each request takes in addition, without occupying the disk. */
+  readonly latencyUs: number
+  /** The size of the page cache for clean pages. Reads of cached and of dirty pages do not reach the disk. */
+  readonly cacheBytes: number
+}
+
 /** Decides which disks may be damaged, so that a good copy of everything committed is left. */
 export interface FaultBudget {
   /** Whether this node's disk may lose synced data: by bit rot, a misdirected write or a wipe. */
@@ -159,6 +169,11 @@ export interface SimStorage {
   corrupt(path: string, how: Corruption): boolean
   /** The paths of the files that nodes have written and that are not empty, in ascending order. */
   readonly files: readonly string[]
+  /**
+   * Limits the speed of the machine's disk, or gives the directory `path` a limited disk of its own. Its page cache is
+   * empty at first. Null removes the limit.
+   */
+  setSpeed(speed: DiskSpeed | null, path?: string): void
   /** Gives the disk a persistent fault until the next call; null for none. */
   setPersistentFault(persistentFault: PersistentFault | null): void
   /** The disk with this directory fails: every call for something in the directory fails with EIO until `repairDirectory`. */

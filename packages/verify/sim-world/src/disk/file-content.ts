@@ -96,6 +96,10 @@ export class FileContent {
     return this.durableSize
   }
 
+  isDirty(pageIndex: number): boolean {
+    return this.dirty.has(pageIndex)
+  }
+
   write(at: number, bytes: Uint8Array): void {
     if (at > this.size) this.resize(at)
     let from = 0

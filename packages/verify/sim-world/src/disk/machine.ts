@@ -2,7 +2,8 @@ import { IoError } from '@millrace/base'
 import type { Done, Random } from '@millrace/base'
 import { completeWith, type System } from '@millrace/runtime'
 import { CHANCES, FaultyDisk, type FaultyDiskDeps } from '../faults/disk.ts'
-import type { PersistentFault, DiskFaults, Incarnation } from '../interfaces.ts'
+import type { PersistentFault, DiskFaults, DiskSpeed, Incarnation } from '../interfaces.ts'
+import { Device } from './device.ts'
 import type { FileContent } from './file-content.ts'
 import { filesWithin, Directory, FileTree } from './file-tree.ts'
 
@@ -24,10 +25,14 @@ interface InFlight {
   readonly abandon: (random: Random) => void
 }
 
+/** Queues the request of a call on a disk with a limited speed, and returns how many microseconds it takes. */
+export type DeviceRequest = (device: Device) => number
+
 /** What a call does when it completes, and if its process dies first. */
 export interface Call<T> {
   readonly work: () => T
   readonly abandon: InFlight['abandon']
+  readonly request?: DeviceRequest
 }
 
 /** The process that makes a call, and the path that it is for; null if it completes without disk I/O. */
@@ -54,6 +59,8 @@ export class Machine extends FaultyDisk {
   private readonly deps: MachineDeps
   private readonly inFlight = new Set<InFlight>()
   private readonly watched = new Set<Incarnation>()
+  /** The disks with a limited speed, by their mount points. */
+  private readonly devices = new Map<string, Device>()
   /** Resumes the hanging calls. */
   private hanging: (() => void)[] = []
   private fullUntilUs = 0
@@ -83,10 +90,23 @@ export class Machine extends FaultyDisk {
   }
 
   /** Does `work` and calls back after a random delay, so that a later call may complete before an earlier one. */
-  runAsync<T>(caller: Caller, done: Done<T>, work: () => T): void {
+  runAsync<T>(caller: Caller, done: Done<T>, work: () => T, request?: DeviceRequest): void {
     const extraUs = this.persistentFaultOf(caller.path)?.extraUs ?? 0
-    if (extraUs === Infinity) this.hanging.push(() => this.runAsync(caller, done, work))
-    else this.schedule.post(this.delayUs() + extraUs, caller.incarnation, () => completeWith(done, work))
+    if (extraUs === Infinity) return void this.hanging.push(() => this.runAsync(caller, done, work, request))
+    const device = this.deviceOf(caller.path)
+    const deviceUs = device === null ? 0 : (request?.(device) ?? 0)
+    this.schedule.post(this.delayUs() + extraUs + deviceUs, caller.incarnation, () => completeWith(done, work))
+  }
+
+  setSpeed(speed: DiskSpeed | null, mount: string): void {
+    if (speed === null) this.devices.delete(mount)
+    else this.devices.set(mount, new Device(this.schedule, speed))
+  }
+
+  /** Returns the innermost disk that holds the path, or null if its speed is not limited. */
+  deviceOf(path: string | null): Device | null {
+    if (path === null || this.devices.size === 0) return null
+    return this.devices.get(path) ?? (path.includes('/') ? this.deviceOf(path.slice(0, path.lastIndexOf('/'))) : null)
   }
 
   /** Replaces the persistent fault of the disk. Calls that hang start again. */
@@ -97,7 +117,7 @@ export class Machine extends FaultyDisk {
 
   /** Like `runAsync`, for calls that may take effect even if the process dies before they complete. */
   begin<T>(caller: Caller, done: Done<T>, call: Call<T>): void {
-    this.runAsync(caller, done, this.trackInFlight(caller.incarnation, call))
+    this.runAsync(caller, done, this.trackInFlight(caller.incarnation, call), call.request)
   }
 
   /** Returns a function that completes the call. Until then the death of the process abandons it. */
@@ -187,6 +207,7 @@ export class Machine extends FaultyDisk {
   powerCut(): void {
     const { survivesPercent, garbagePercent } = this.rates
     const options = { sectorBytes: this.sectorBytes, survivesPercent, garbagePercent }
+    for (const device of this.devices.values()) device.dropCache()
     this.names.powerCut(this.backgroundRandom, survivesPercent)
     for (const { content } of this.names.allFiles()) content.powerCut(this.backgroundRandom, options)
     this.measure()

@@ -97,11 +97,12 @@ export class SimDisk implements Disk {
 
   syncDir(path: string, done: Done<void>): void {
     const { machine } = this
-    machine.runAsync(this.at(path), done, () => {
+    const work = (): void => {
       machine.check('sync', path)
       machine.schedule.note(`sync ${path}`)
       machine.names.sync(machine.names.directory(path))
-    })
+    }
+    machine.runAsync(this.at(path), done, work, (device) => device.request(0))
   }
 
   volume(path: string, done: Done<Volume>): void {

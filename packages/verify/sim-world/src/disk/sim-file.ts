@@ -3,7 +3,7 @@ import type { Done, File, OpenMode, Random } from '@millrace/base'
 import { closedError } from '@millrace/runtime'
 import type { Incarnation } from '../interfaces.ts'
 import { type FileContent, PAGE_BYTES } from './file-content.ts'
-import type { Call, Caller, Machine } from './machine.ts'
+import type { Call, Caller, DeviceRequest, Machine } from './machine.ts'
 
 /** The file that is opened, and how. */
 export interface Opened {
@@ -68,11 +68,17 @@ export class SimFile implements File {
 
   read(at: number, into: Uint8Array, done: Done<number>): void {
     if (this.closing !== null) return this.refuse(done)
-    this.start(done, () => this.readContent(at, into))
+    this.start(
+      done,
+      () => this.readContent(at, into),
+      (device) => device.read(this.content, at, into.length),
+    )
   }
 
   readBlocking(at: number, into: Uint8Array): number {
     if (this.closing !== null || this.incarnation.over) throw closedError(this.path)
+    // Virtual time cannot pass within a call, so a blocking read delays only the requests after it.
+    this.machine.deviceOf(this.path)?.read(this.content, at, into.length)
     return this.readContent(at, into)
   }
 
@@ -134,7 +140,7 @@ export class SimFile implements File {
       if (random.below(2) === 0) content.completeSync(capture)
       else content.cancelSync(capture)
     }
-    return { work, abandon }
+    return { work, abandon, request: (device) => device.sync(content, capture) }
   }
 
   close(done: Done<void>): void {
@@ -153,6 +159,8 @@ export class SimFile implements File {
     return {
       work: () => this.overwrite(at, concatBytes(parts)),
       abandon: (random) => this.writeSome(at, concatBytes(parts), random),
+      request: (device) =>
+        this.machine.system.syncsOnWrite ? device.request(parts.reduce((bytes, part) => bytes + part.length, 0)) : 0,
     }
   }
 
@@ -231,9 +239,9 @@ export class SimFile implements File {
     this.machine.runAsync({ incarnation: this.incarnation, path: null }, done, () => throwError(closedError(this.path)))
   }
 
-  private start<T>(done: Done<T>, work: () => T): void {
+  private start<T>(done: Done<T>, work: () => T, request?: DeviceRequest): void {
     this.inFlight++
-    this.machine.runAsync(this.caller, this.ending(done), work)
+    this.machine.runAsync(this.caller, this.ending(done), work, request)
   }
 
   /** Counts the call as completed before its callback runs. */

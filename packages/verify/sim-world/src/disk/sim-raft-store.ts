@@ -188,15 +188,17 @@ class SimRaftStore implements RaftStore {
       return this.machine.runAsync<void>({ incarnation: this.incarnation, path: null }, ended, () => {})
     const work = (): void => this.execute(changes)
     // If the process dies, the batch is written completely or not at all.
-    this.machine.begin(this.caller, ended, { work, abandon: () => this.maybeApply(changes) })
+    this.machine.begin(this.caller, ended, {
+      work,
+      abandon: () => this.maybeApply(changes),
+      request: (device) => device.request(writtenBytes(changes)),
+    })
   }
 
   private execute(changes: readonly RaftWrite[]): void {
     const { machine, durable } = this
     if (this.failed !== null) throw this.failed
-    let bytes = WRITE_BYTES
-    for (const { append } of changes) for (const { payload } of append ?? []) bytes += payload.length
-    if (bytes > machine.freeBytes) throw new IoError('ENOSPC', durable.path, 'the disk is full')
+    if (writtenBytes(changes) > machine.freeBytes) throw new IoError('ENOSPC', durable.path, 'the disk is full')
     try {
       machine.check('append', durable.path)
       machine.check('sync', durable.path)
@@ -254,4 +256,10 @@ class SimRaftStore implements RaftStore {
     }
     return findStore
   }
+}
+
+function writtenBytes(changes: readonly RaftWrite[]): number {
+  let bytes = WRITE_BYTES
+  for (const { append } of changes) for (const { payload } of append ?? []) bytes += payload.length
+  return bytes
 }

@@ -5,6 +5,7 @@ import type {
   PersistentFault,
   DiskCopy,
   DiskFaults,
+  DiskSpeed,
   FaultBudget,
   Incarnation,
   RaftMirror,
@@ -208,6 +209,10 @@ class MachineStorage implements SimStorage {
     schedule.note(`${how} ${path}`, node)
     faultBudget.damaged(node)
     return true
+  }
+
+  setSpeed(speed: DiskSpeed | null, path = ''): void {
+    this.machine.setSpeed(speed, path)
   }
 
   setPersistentFault(persistentFault: PersistentFault | null): void {
