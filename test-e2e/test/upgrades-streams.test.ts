@@ -1,12 +1,12 @@
 // Tests streams after an upgrade of the library: the state of each release goes on, and its examples and the code in its manual run unchanged.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { rmSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { pathToFileURL } from 'node:url'
 import type { Logger } from '@millrace/base'
-import { json } from '@millrace/client'
+import { connectionOptions, json } from '@millrace/client'
 import * as streams from '@millrace/streams'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
@@ -46,7 +46,8 @@ async function libraryIn(pathOf: (path: string) => string): Promise<Library> {
 async function start(app: streams.App, options: Omit<streams.RunOptions, 'brokers'>): Promise<streams.Worker> {
   const worker = await app.run({
     ...options,
-    brokers: cluster.bootstrap,
+    // The first releases know only `brokers`.
+    ...('bootstrap' in options ? { bootstrap: cluster.bootstrap } : { brokers: cluster.bootstrap }),
     sessionTimeout: '60s',
     commitInterval: '20ms',
   })
@@ -111,7 +112,7 @@ const PIECES = {
   start: /^const worker = .*\n$/,
   queries: /^const totals = /,
   snapshots: /^await app\.run.*snapshots/,
-  options: /^await app\.run.*(onError|dropState)/,
+  options: /^(await app\.run.*(onError|dropState)|const connection = )/,
   stop: /^const worker = .*\nprocess\.once/,
   orders: /^const orders = /,
   hourly: /^const hourly = /,
@@ -191,7 +192,7 @@ describe.each(tested)('streams of release %s', async (release) => {
     }
     const pieces = find(...starts)
     expect(pieces).toHaveLength(starts.length)
-    const globals = { app: { run }, brokers: cluster.bootstrap, stateDir }
+    const globals = { app: { run }, bootstrap: cluster.bootstrap, brokers: cluster.bootstrap, stateDir }
     await runCode(join(directory, `${name}.ts`), pieces, {
       ...globals,
       console: { log: (...line: unknown[]) => printed.push(line) },
@@ -230,7 +231,12 @@ describe.each(tested)('streams of release %s', async (release) => {
       const stateDir = join(directory, name)
       await runCode(join(directory, `${name}.ts`), [piece], {
         app: { run: (options: streams.RunOptions) => start(app, { ...options, stateDir }) },
+        bootstrap: cluster.bootstrap,
         brokers: cluster.bootstrap,
+        connectionOptions: (file: string) => {
+          writeFileSync(join(directory, file), `bootstrap.servers=${cluster.bootstrap.join()}\n`)
+          return connectionOptions(join(directory, file))
+        },
         stateDir,
         log: logTo([]),
         process: { once: (_: string, stop: () => void) => void results.then(stop) },

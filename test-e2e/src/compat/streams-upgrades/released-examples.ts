@@ -23,12 +23,14 @@ export function copyExamples(examples: string, directory: string): void {
   writeFileSync(join(model, 'index.js'), MODEL)
 }
 
-/** The pieces of code in the manual of a checkout, apart from those that are files of the examples. */
+/** The pieces of code in the manual of a checkout, without their imports. Files of the examples are left out. */
 export function manualCode(checkout: string): string[] {
   const pages = globSync(['docs/streams*.md', 'docs/streams/*.md'], { cwd: checkout }).map((page) =>
     readFileSync(join(checkout, page), 'utf8'),
   )
-  return pages.flatMap((page) => Array.from(page.matchAll(/^```ts\n(.*?)^```$/gms), ([, code = '']) => code))
+  return pages.flatMap((page) =>
+    Array.from(page.matchAll(/^```ts\n(.*?)^```$/gms), ([, code = '']) => code.replace(/^(import .*\n+)+/, '')),
+  )
 }
 
 /** Writes pieces of the manual into a file, one after the other, and runs them. They use only the given globals. */

@@ -22,9 +22,6 @@ export const TIMEOUT_MS = 180_000
 /** The node of each site that is not started at first. */
 export const SPARE = 4
 
-/** The lines of the services that need a scheduler, which the nodes of the last release do not have. */
-const SCHEDULING = { billing: '{ ...reminder, deliverAfter', emails: "if (email.orderId < '8')" } as const
-
 /** Lets an order have one payment reminder or none. */
 export function latePayment(orderId: string): Payment {
   return { orderId, invoicedAt: 0, paidAt: Infinity }
@@ -72,8 +69,6 @@ export class Deployment implements Load {
   readonly directory: string
   /** Writes off what a failover or a restore has lost. */
   amend = (facts: Facts): Facts => facts
-  /** The orders that may have been billed before `deployPaymentReminders`. */
-  #earlyOrders: readonly string[] = []
   #current: ShopSite
   readonly #sites: Site[]
 
@@ -85,7 +80,7 @@ export class Deployment implements Load {
     first.site.load = this
   }
 
-  /** Starts the nodes, by default those of this checkout, and the services. With another program, these have no payment reminders yet. */
+  /** Starts the nodes, by default those of this checkout, and the services. */
   static async open(databaseUrl: string, program?: NodeProgram): Promise<Deployment> {
     const { listenerOf, registryUrl } = await registryListeners()
     const site = await openSite((id) => [`schema.registry.listener=${listenerOf(id)}`], program)
@@ -99,8 +94,6 @@ export class Deployment implements Load {
       const options = { directory, sources, adminConfig, registryUrl, databaseUrl }
       const shop = await Shop.open({ ...options, ordersPerSecond: ORDERS_PER_SECOND })
       const deployment = new Deployment(shop, directory, { site, registryUrl })
-      for (const [service, line] of program === undefined ? [] : Object.entries(SCHEDULING))
-        deployment.edit(`src/services/${service}.ts`, line, `// ${line}`)
       shop.start()
       return deployment
     } catch (error) {
@@ -159,22 +152,7 @@ export class Deployment implements Load {
   }
 
   verdict(): Promise<Verdict> {
-    const early = this.#earlyOrders.map(latePayment)
-    const amend = (facts: Facts): Facts => {
-      const amended = this.amend(facts)
-      return { ...amended, payments: [...amended.payments, ...early] }
-    }
-    return this.shop.verdict({ timeoutMs: TIMEOUT_MS, amend })
-  }
-
-  /** Adds the payment reminders to a shop that was opened on a release, once all its nodes are upgraded. */
-  async deployPaymentReminders(): Promise<void> {
-    for (const service of ['emails', 'billing'] as const) {
-      this.edit(`src/services/${service}.ts`, `// ${SCHEDULING[service]}`, SCHEDULING[service])
-      await this.restart(service)
-    }
-    this.#earlyOrders = this.shop.ledger.orders().map(({ id }) => id)
-    await this.more()
+    return this.shop.verdict({ timeoutMs: TIMEOUT_MS, amend: (facts) => this.amend(facts) })
   }
 
   /** How often each service has failed, so that its supervisor had to restart it. */

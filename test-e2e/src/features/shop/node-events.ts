@@ -67,12 +67,10 @@ export const UPGRADE: ShopEvent = {
   name: 'upgrade',
   exclusive: ['node'],
   beginsOnRelease: true,
-  run: async (deployment) => {
-    const { site } = deployment
+  run: async ({ site }) => {
     expect(site.node(1).program).not.toBe(MILLRACE)
     await site.restartInTurn(MILLRACE)
     for (const { program } of site.running()) expect(program).toBe(MILLRACE)
-    await deployment.deployPaymentReminders()
   },
 }
 
