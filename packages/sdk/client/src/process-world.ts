@@ -16,6 +16,7 @@ const KEEP_ALIVE_MS = 30_000
 
 /** The production `ClientWorld`: the process that the client runs in. No other file of the client may use clocks, timers or sockets. */
 export const PROCESS: ClientWorld = {
+  process: {},
   now: () => performance.now(),
   wallMs: () => Date.now(),
   random: () => Math.random(),

@@ -8,6 +8,8 @@ import type { TlsConnector } from './security/tls.ts'
 export interface ClientWorld {
   /** The principal of all connections, if it does not come from the client's credentials, as inside a node. It is used only in messages. */
   readonly principal?: string | undefined
+  /** Worlds that belong to the same process have the same object here. By default, each world is its own process. */
+  readonly process?: object
   /** Milliseconds of a monotonic clock. */
   now(): number
   /** Milliseconds since the Unix epoch. */

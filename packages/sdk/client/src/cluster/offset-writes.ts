@@ -1,0 +1,76 @@
+import { partitionName, type TopicPartition } from '../records/topic-partition.ts'
+import type { ClientWorld } from '../world.ts'
+
+interface Write {
+  readonly group: string
+  readonly partitions: readonly string[]
+}
+
+interface Renewal {
+  readonly group: string
+  /** The partitions whose offsets a transaction may have changed since the renewal began. */
+  readonly changed: Set<string>
+  /** The partitions whose offsets the renewal is committing. */
+  readonly claimed: Set<string>
+  readonly ended: Promise<void>
+}
+
+const byProcess = new WeakMap<object, OffsetWrites>()
+
+/**
+ * Keeps the renewal of an offset from undoing a transaction's commit. Kafka has no conditional commit, so otherwise:
+ *
+ * 1. A member reads the committed offset 100 in order to renew it.
+ * 2. A record arrives, and its transaction commits 101.
+ * 3. The renewal commits 100, and the next owner of the partition handles the record again.
+ */
+export class OffsetWrites {
+  private readonly transactional = new Set<Write>()
+  private readonly renewals = new Set<Renewal>()
+
+  /** The clients of a process share one instance, because a consumer and its producer may belong to different ones. */
+  static of(world: ClientWorld): OffsetWrites {
+    const process = world.process ?? world
+    const writes = byProcess.get(process) ?? new OffsetWrites()
+    byProcess.set(process, writes)
+    return writes
+  }
+
+  /** Calls `send`, which adds offsets to a transaction, once no renewal is committing any of their partitions. */
+  async inTransaction(
+    { group, offsets }: { readonly group: string; readonly offsets: readonly TopicPartition[] },
+    send: () => Promise<void>,
+  ): Promise<void> {
+    const write = { group, partitions: offsets.map(partitionName) }
+    const renewals = [...this.renewals].filter((renewal) => renewal.group === group)
+    this.transactional.add(write)
+    try {
+      for (const { changed } of renewals) for (const name of write.partitions) changed.add(name)
+      for (const { claimed, ended } of renewals) if (write.partitions.some((name) => claimed.has(name))) await ended
+      await send()
+    } finally {
+      this.transactional.delete(write)
+    }
+  }
+
+  /** Calls `renew`, which reads stable offsets, and may commit those again for which `claim` then returns true. */
+  async renewing(
+    group: string,
+    renew: (claim: (partition: TopicPartition) => boolean) => Promise<void>,
+  ): Promise<void> {
+    const { promise: ended, resolve } = Promise.withResolvers<void>()
+    const inFlight = [...this.transactional].flatMap((write) => (write.group === group ? write.partitions : []))
+    const renewal = { group, changed: new Set(inFlight), claimed: new Set<string>(), ended }
+    this.renewals.add(renewal)
+    try {
+      await renew((partition) => {
+        if (renewal.changed.has(partitionName(partition))) return false
+        renewal.claimed.add(partitionName(partition))
+        return true
+      })
+    } finally {
+      this.renewals.delete(renewal)
+      resolve()
+    }
+  }
+}
