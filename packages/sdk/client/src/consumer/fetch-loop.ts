@@ -38,11 +38,11 @@ const PLANNED_PER_MS = 100
 /** Moves a consumer's records from the brokers to the application: supplies the scheduler with a clock, and executes its decisions. */
 export class FetchLoop {
   readonly scheduler: Scheduler
+  readonly settings: FetchSettings
   /** A copy of `signal.aborted`, which is too slow to read for every record. */
   isStopped = false
   isClosed = false
   private readonly deps: FetchLoopDeps
-  private readonly settings: FetchSettings
   private readonly fetcher: Fetcher
   private readonly owners = new Map<string, OwnedPartition>()
   private listeners: (() => void)[] = []
@@ -59,7 +59,11 @@ export class FetchLoop {
     this.settings = settings
     const changed = (): void => this.changed()
     const preparation = new RecordPreparation({ cluster, decoder, signal, fail, changed }, settings.giveUpAfterMs)
-    this.scheduler = new Scheduler(settings.prefetchBytes, (cursor, records) => preparation.begin(cursor, records))
+    this.scheduler = new Scheduler(
+      settings.prefetchBytes,
+      (cursor, records) => preparation.begin(cursor, records),
+      settings.maxPartitionBytes,
+    )
     this.fetcher = new Fetcher({ cluster, pool, signal, group, scheduler: this.scheduler, fetchLoop: this }, settings)
     if (signal.aborted) this.stop()
     else signal.addEventListener('abort', () => this.stop(), { once: true })
@@ -129,13 +133,13 @@ export class FetchLoop {
   }
 
   /** Starts the next task. After null, `nextChange` signals when there may be one. */
-  take(only?: Cursor): Task | null {
+  take(): Task | null {
     const { scheduler } = this
     if (this.isClosed || !this.mayContinue()) return null
     try {
-      const task = scheduler.take(scheduler.mode.order === 'loop' ? 0 : this.deps.cluster.world.now(), only)
+      const task = scheduler.take(scheduler.mode.order === 'loop' ? 0 : this.deps.cluster.world.now())
       // Records that were fetched before an error are still valid.
-      if (task === null && only === undefined && this.fetcher.failure !== null) throw this.fetcher.failure
+      if (task === null && this.fetcher.failure !== null) throw this.fetcher.failure
       if (task === null || !this.isUnconfirmed()) return task
       // Decoding a batch takes long enough for the process to be paused meanwhile.
       this.end(task, 0)

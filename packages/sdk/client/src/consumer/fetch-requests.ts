@@ -23,6 +23,7 @@ export interface FetchSettings {
   readonly maxWaitMs: number
   readonly minBytes: number
   readonly maxPartitionBytes: number
+  readonly maxBatchRecords?: number | undefined
   readonly prefetchBytes: number
   readonly committedOnly: boolean
   readonly onOutOfRange: PerTopic<'earliest' | 'latest' | 'fail'>

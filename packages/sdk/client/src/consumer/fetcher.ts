@@ -262,7 +262,7 @@ export class Fetcher {
       from,
       below: cursor.range.end,
       aborted,
-      asBuffers: this.deps.scheduler.mode.merges,
+      asBuffers: this.deps.scheduler.mode.asBuffers,
     }
     const view = records.subarray(0, bytes)
     const isCopied = !queue.isEmpty && bytes < COPY_BELOW_FRACTION * view.buffer.byteLength

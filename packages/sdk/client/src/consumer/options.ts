@@ -28,8 +28,16 @@ export interface ConsumerOptions<K = Uint8Array, V = Uint8Array> extends Decodin
   readonly minBytes?: number
   /** Reads from a replica in this rack or availability zone, if the brokers have a `replica.selector.class`. Default: `rack` of the client. */
   readonly rack?: string | undefined
-  /** The limit for one partition in one fetch. A single larger batch is still returned whole. Default 1 MiB. */
+  /**
+   * The limit for one partition in one fetch, and for one batch that the application gets, before decompression. A
+   * larger batch of a producer is still returned whole. Default 1 MiB.
+   */
   readonly maxPartitionBytes?: number
+  /**
+   * The maximum number of records in a batch, like Kafka's `max.poll.records`. Lower it if a full batch would delay a
+   * rebalance or `close()` for too long. Default 10,000, and no limit for `runBatches`, whose handler can stop early.
+   */
+  readonly maxBatchRecords?: number | undefined
   /** The memory for records that are being fetched, buffered or handled. A single larger batch is still read. Default 32 MiB. */
   readonly prefetchBytes?: number
   /** Skip records of aborted transactions, and wait for open ones to complete (`read_committed`). Default true. */
@@ -62,6 +70,7 @@ export const FETCHING = {
   rack: optional(argument.text),
   minBytes: optional(numberAtLeast(0)),
   maxPartitionBytes: optional(numberAtLeast(1)),
+  maxBatchRecords: optional(integerAtLeast(1)),
   prefetchBytes: optional(numberAtLeast(1)),
   committedOnly: optional(flag),
   onOutOfRange: optional(oneOf('earliest', 'latest', 'fail')),
@@ -72,6 +81,7 @@ export const FETCHING_ELSEWHERE = {
   rackId: 'use rack',
   'client.rack': 'use rack',
   maxWaitTimeInMs: 'use maxWaitMs',
+  'max.poll.records': 'use maxBatchRecords',
   maxBytes: 'use prefetchBytes',
   maxBytesPerPartition: 'use maxPartitionBytes',
 }

@@ -58,8 +58,6 @@ export class RecordQueue {
   idleSince: number | null = null
   /** The first offset seen in the last leader epoch. */
   epochStart: number
-  /** Whether the fetch response of the last opened batch has further batches. */
-  isInResponse = false
   /** Starts at the oldest entry that is not done. */
   readonly entries: Entry[] = []
   /** Failed entries, by retry time. */
@@ -71,9 +69,11 @@ export class RecordQueue {
   private budget: MemoryBudget
   private readonly epochs: LeaderEpochs
   private readonly chunks: BatchReader[] = []
-  /** `bytes` counts those not yet attributed to an entry. */
-  private batch = { records: NONE, next: 0, epoch: -1, bytes: 0 }
+  /** The open batch. `bytes` is its memory that belongs to no entry yet, and `logBytes` its size in the log. */
+  private batch = { records: NONE, next: 0, bytes: 0, logBytes: 0 }
   private at = 0
+  /** The leader epoch of the last batch that was opened. */
+  private lastEpoch = -1
   private handledEpoch: number
 
   constructor(start: Position, budget: MemoryBudget, epochs: LeaderEpochs) {
@@ -103,6 +103,16 @@ export class RecordQueue {
     return !this.hasMore && this.entries.length === 0
   }
 
+  /** The size in the log of the last batch that was opened. */
+  get openLogBytes(): number {
+    return this.batch.logBytes
+  }
+
+  /** The size in the log of the next batch to open, or null if none is buffered. */
+  get nextLogBytes(): number | null {
+    return this.chunks[0]?.nextBytes ?? null
+  }
+
   add(chunk: BatchReader, end: Position): void {
     this.chunks.push(chunk)
     this.charge(chunk.restBytes, 0)
@@ -111,75 +121,71 @@ export class RecordQueue {
 
   /** Decodes the next batch that has records, and returns these; none if there is no such batch. Throws `ProtocolError` for a corrupt one. */
   open(): readonly ConsumedRecord[] {
-    let records: readonly ConsumedRecord[] = NONE
-    while (records.length === 0 && this.chunks.length > 0) records = this.openOne()
-    return records
+    while (this.chunks.length > 0) {
+      const records = this.openOne()
+      if (records.length > 0) return records
+      this.done(this.takeEntry())
+    }
+    return NONE
   }
 
-  /** Decodes exactly one batch, which must exist. If it has no records for the application, it is done at once. */
+  /** Decodes exactly one batch, which must exist. It may have no records for the application. */
   openOne(): readonly ConsumedRecord[] {
     const chunk = this.chunks[0] as BatchReader
-    const { restBytes, next: from } = chunk
+    const { restBytes, nextBytes: logBytes, next: from } = chunk
     const records = chunk.read()
-    this.isInResponse = !chunk.done
     if (chunk.done) this.chunks.shift()
-    if (chunk.epoch !== this.batch.epoch) this.epochStart = from
+    if (chunk.epoch !== this.lastEpoch) this.epochStart = from
+    this.lastEpoch = chunk.epoch
     this.epochs.add(chunk.epoch, from, chunk.next)
     const bytes = records.length === 0 ? 0 : chunk.recordBytes + records.length * RECORD_BYTES
-    this.batch = { records, next: chunk.next, epoch: chunk.epoch, bytes }
+    this.batch = { records, next: chunk.next, bytes, logBytes }
     this.at = 0
     this.charge(chunk.restBytes - restBytes, bytes)
-    if (records.length === 0) this.done(this.takeEntry(0))
     return records
   }
 
-  /** Makes an entry of the next records of the open batch. */
-  takeEntry(maxRecords: number): Entry {
-    const { batch } = this
-    const { records: all, epoch } = batch
-    const records = maxRecords === 1 ? [all[this.at] as ConsumedRecord] : this.at === 0 ? all : all.slice(this.at)
-    const count = records.length
-    const bytes = count === 1 ? recordSize(records[0] as ConsumedRecord) : batch.bytes
-    this.at += count
-    batch.bytes -= bytes
-    const next = this.hasOpenRecords ? (records[0] as ConsumedRecord).offset + 1 : batch.next
-    if (!this.hasOpenRecords) this.closeBatch()
-    const entry = { records, count, next, epoch, bytes, isDone: false, key: null, failures: 0, dueMs: 0 }
+  /** Makes an entry of the next record of the open batch, or an empty one if the batch has no records. */
+  takeEntry(): Entry {
+    const records = this.hasOpenRecords ? [this.batch.records[this.at] as ConsumedRecord] : NONE
+    const entry = { records, count: 0, next: 0, epoch: -1, bytes: 0, isDone: false, key: null, failures: 0, dueMs: 0 }
     this.entries.push(entry)
-    this.budget.entryBytes += entry.bytes
+    this.attribute(entry, records.length, totalSize(records))
     return entry
   }
 
-  /** Keeps the first `count` records of the newest entry, which has the rest of its batch. The others become the open batch again. */
+  /** Moves records of the open batch to the newest entry, until that has `maxRecords`. */
+  extend(entry: Entry, maxRecords: number): void {
+    const { records, bytes } = this.batch
+    const added = records.slice(this.at, this.at + maxRecords - entry.count)
+    if (added.length > entry.count) entry.records = entry.records.concat(added)
+    else for (const record of added) entry.records.push(record)
+    this.attribute(entry, added.length, this.at + added.length < records.length ? totalSize(added) : bytes)
+  }
+
+  /** Keeps the first `count` records of the newest entry. The others return to the open batch. */
   shorten(entry: Entry, count: number): void {
-    const { records, next, epoch, bytes } = entry
+    const { records, next, bytes } = entry
     if (count === records.length) return
     entry.records = records.slice(0, count)
     entry.count = count
-    entry.bytes = entry.records.reduce((sum, record) => sum + recordSize(record), 0)
+    entry.bytes = Math.min(bytes, totalSize(entry.records))
     entry.next = (records[count - 1] as ConsumedRecord).offset + 1
+    entry.epoch = this.epochBefore(entry.next)
     this.begun = entry.next
-    this.batch = { records, next, epoch, bytes: bytes - entry.bytes }
+    const openBytes = this.batch.bytes + bytes - entry.bytes
+    const open = this.hasOpenRecords
+      ? { records: records.concat(this.batch.records.slice(this.at)), next: this.batch.next }
+      : { records, next }
+    this.batch = { ...open, bytes: openBytes, logBytes: openBytes }
     this.at = count
-    this.budget.entryBytes -= this.batch.bytes
-  }
-
-  /** Merges all later entries into this one, which is the oldest. */
-  merge(entry: Entry): void {
-    for (const { records, bytes, next, epoch } of this.entries.splice(1)) {
-      for (const record of records) entry.records.push(record)
-      entry.bytes += bytes
-      entry.next = next
-      entry.epoch = epoch
-    }
-    entry.count = entry.records.length
+    this.budget.entryBytes -= bytes - entry.bytes
   }
 
   /** Moves `handled` past a record of the only entry. */
-  markHandled({ records, next, epoch }: Entry, offset: number): void {
+  markHandled({ records, next }: Entry, offset: number): void {
     this.handled = offset === records.at(-1)?.offset ? next : offset + 1
-    this.handledEpoch =
-      offset >= this.epochStart && epoch === this.batch.epoch ? epoch : this.epochs.before(this.handled)
+    this.handledEpoch = this.epochBefore(this.handled)
   }
 
   /**
@@ -194,8 +200,6 @@ export class RecordQueue {
       this.done(entry)
       return count
     }
-    // A later batch, which had to wait for its format, is in the way.
-    if (this.hasOpenRecords) this.trim()
     this.shorten(entry, count + 1)
     const freed = entry.bytes - recordSize(first)
     this.charge(0, -freed)
@@ -258,7 +262,6 @@ export class RecordQueue {
     const last = this.entries.at(-1)
     this.charge(this.openBytes - this.bytes, 0)
     this.chunks.length = 0
-    this.isInResponse = false
     this.closeBatch()
     this.fetched = last === undefined ? this.position : { offset: last.next, epoch: last.epoch }
   }
@@ -273,6 +276,23 @@ export class RecordQueue {
     this.keyQueues.clear()
   }
 
+  /** Accounts for the next records of the open batch, which were appended to an entry. */
+  private attribute(entry: Entry, count: number, bytes: number): void {
+    const { batch } = this
+    this.at += count
+    batch.bytes -= bytes
+    this.budget.entryBytes += bytes
+    entry.bytes += bytes
+    entry.count += count
+    entry.next = this.hasOpenRecords ? (entry.records[entry.count - 1] as ConsumedRecord).offset + 1 : batch.next
+    entry.epoch = this.epochBefore(entry.next)
+    if (!this.hasOpenRecords) this.closeBatch()
+  }
+
+  private epochBefore(offset: number): number {
+    return offset > this.epochStart ? this.lastEpoch : this.epochs.before(offset)
+  }
+
   private closeBatch(): void {
     this.charge(0, -this.batch.bytes)
     this.batch.bytes = 0
@@ -285,6 +305,12 @@ export class RecordQueue {
     this.budget.bytes += fetchedBytes + openBytes
     this.budget.openBytes += openBytes
   }
+}
+
+function totalSize(records: readonly ConsumedRecord[]): number {
+  let bytes = 0
+  for (const record of records) bytes += recordSize(record)
+  return bytes
 }
 
 function recordSize({ key, value, headers }: ConsumedRecord): number {

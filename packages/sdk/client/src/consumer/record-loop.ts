@@ -2,9 +2,8 @@ import type { RecordDecoder } from '../records/decoder.ts'
 import { DecodingError } from '../records/formats.ts'
 import type { ConsumedRecord } from '../records/record.ts'
 import type { ClientCounts } from '../telemetry/metrics.ts'
-import type { Cursor } from './cursor.ts'
 import type { FetchLoop } from './fetch-loop.ts'
-import type { Task } from './scheduler.ts'
+import type { DispatchMode, Task } from './scheduler.ts'
 
 /** What a loop shares with its consumer. */
 export interface RecordLoopDeps<K, V> {
@@ -21,6 +20,12 @@ type Batch<K, V> = readonly ConsumedRecord<K, V>[]
 /** Null when there is nothing now. A promise of null means that there may be more. */
 type Ready<T> = T | null | Promise<T | null>
 
+interface BatchOptions extends Pick<DispatchMode, 'targetRecords'> {
+  readonly yieldsSkipped?: boolean
+  readonly includeEmpty?: boolean
+}
+
+const MAX_BATCH_RECORDS = 10_000
 const DONE = { value: undefined, done: true } as const
 
 /** Passes the tasks of a fetch loop to an application that handles them sequentially. */
@@ -47,10 +52,14 @@ export class RecordLoop<K, V> {
    * `yieldsSkipped`, it becomes an empty batch once `onUndecodable` has handled it, so that a transaction can commit its offset. With
    * `includeEmpty`, so do offsets without records, if nothing follows them.
    */
-  batches({ yieldsSkipped = false, includeEmpty = false } = {}): AsyncIterator<Batch<K, V>, undefined> {
+  batches({ yieldsSkipped = false, includeEmpty = false, targetRecords }: BatchOptions = {}): AsyncIterator<
+    Batch<K, V>,
+    undefined
+  > {
     let hasAdvanced = false
     const skipped = (): void => void (hasAdvanced = includeEmpty)
-    this.deps.fetchLoop.scheduler.mode = { records: Number.POSITIVE_INFINITY, order: 'loop', skipped }
+    const { scheduler, settings } = this.deps.fetchLoop
+    scheduler.mode = { records: settings.maxBatchRecords ?? MAX_BATCH_RECORDS, order: 'loop', targetRecords, skipped }
     return this.iterate(() => {
       hasAdvanced = false
       const task = this.nextTask()
@@ -62,27 +71,25 @@ export class RecordLoop<K, V> {
   }
 
   /**
-   * Another batch, if one is buffered, optionally `only` of one cursor; empty for a skipped record. The earlier ones are treated as handled, but hold their
-   * partitions until the loop requests the next one.
+   * Returns another batch, if one is buffered; it is empty for a skipped record. The earlier ones are treated as
+   * handled, but hold their partitions until the loop requests the next one.
    */
-  async joinBatch(only?: Cursor): Promise<Batch<K, V> | null> {
+  async joinBatch(): Promise<Batch<K, V> | null> {
     const { fetchLoop, decoder } = this.deps
     if (this.current !== null) {
       fetchLoop.markHandled(this.current)
       this.joined.push(this.current)
     }
     this.current = null
-    const task = fetchLoop.take(only)
+    const task = fetchLoop.take()
     if (task === null) return null
     const records = this.decodeBatch(task)
     if (!(records instanceof DecodingError)) return this.deliver(task, records)
-    // With `only`, the earlier records have yet to reach the application. And a record may stop the consumer only after they are committed.
-    const isSkipped =
-      only === undefined &&
-      (await decoder.undecodable(records).then(
-        () => true,
-        () => false,
-      ))
+    // A record may stop the consumer only after the earlier ones are committed.
+    const isSkipped = await decoder.undecodable(records).then(
+      () => true,
+      () => false,
+    )
     if (isSkipped) return this.deliver(task, [])
     fetchLoop.end(task, 0)
     return null

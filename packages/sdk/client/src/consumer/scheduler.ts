@@ -10,12 +10,14 @@ export interface Task {
 
 /** How an application consumes its records. */
 export interface DispatchMode {
-  /** 1, or `Infinity` for whole batches. */
+  /** The maximum number of records in a task. It must be 1 with key order. */
   readonly records: number
   /** The ordering guarantee. `loop` is for applications that handle tasks sequentially in their own loop. */
   readonly order: 'loop' | 'partition' | 'key'
-  /** Whether the batches of a partition that were fetched together form one task. Needs the order `partition`. */
-  readonly merges?: boolean
+  /** A lower limit for the next task of a cursor. Unlike `records`, it never splits a batch of the log. */
+  readonly targetRecords?: ((cursor: Cursor, firstOffset: number) => number) | undefined
+  /** Whether keys and values must be instances of `Buffer`. */
+  readonly asBuffers?: boolean
   /** Called when a cursor has passed offsets without records, and has nothing after them. It must not call the scheduler. */
   readonly skipped?: (cursor: Cursor, from: number) => void
 }
@@ -48,6 +50,8 @@ export class Scheduler {
   /** The application has requested a task, and there was none. */
   isStarving = false
   private readonly half: number
+  /** The maximum size of a task's records, as they are in the log. A single larger batch is not split. */
+  private readonly maxTaskBytes: number
   /** Called with each batch that is opened. Its records wait if it sets `isLoading`. */
   private readonly opened: (cursor: Cursor, records: readonly ConsumedRecord[]) => void
   /** The cursors that have records, in round-robin order. */
@@ -60,7 +64,8 @@ export class Scheduler {
   private shortSince: number | null = null
   private turns = 0
 
-  constructor(prefetchBytes: number, opened: Scheduler['opened']) {
+  constructor(prefetchBytes: number, opened: Scheduler['opened'], maxTaskBytes = Number.POSITIVE_INFINITY) {
+    this.maxTaskBytes = maxTaskBytes
     this.half = prefetchBytes / 2
     this.opened = opened
   }
@@ -75,9 +80,9 @@ export class Scheduler {
     return this.current !== null && this.current.queue.hasOpenRecords
   }
 
-  /** Whether a batch handler has work, after which its partition may have to be fetched from an earlier offset. */
+  /** Whether the application has records, after which it may rewind their partition. */
   get mayRefetch(): boolean {
-    return this.mode.merges === true && this.budget.bytes > 0
+    return this.budget.bytes > 0
   }
 
   /** Called when a cursor has received records. */
@@ -86,9 +91,8 @@ export class Scheduler {
     this.waiting.add(cursor)
   }
 
-  /** Starts the next task, if there is one. Throws `ProtocolError` at a corrupt batch. `only` restricts it to one cursor. */
-  take(nowMs: number, only?: Cursor): Task | null {
-    if (only !== undefined) return only.isLive ? this.begin(only, nowMs) : null
+  /** Starts the next task, if there is one. Throws `ProtocolError` at a corrupt batch. */
+  take(nowMs: number): Task | null {
     const task = (this.isInBatch ? this.begin(this.current as Cursor, nowMs) : null) ?? this.beginNext(nowMs)
     this.isStarving = task === null
     return task
@@ -176,7 +180,7 @@ export class Scheduler {
       if (task !== null || cursor.queue.isEmpty) this.waiting.delete(cursor)
       if (task === null) continue
       this.waiting.add(cursor)
-      this.current = this.mode.order === 'loop' ? cursor : null
+      this.current = this.mode.order === 'loop' && this.mode.records === 1 ? cursor : null
       return task
     }
     return null
@@ -186,7 +190,7 @@ export class Scheduler {
     const { owner, queue } = cursor
     const entry = mayDispatch(owner) ? this.nextEntry(cursor, nowMs) : undefined
     if (entry === undefined) return null
-    if (this.mode.merges === true) this.extend(cursor, entry)
+    if (this.mode.records > 1) this.fillBatch(cursor, entry)
     owner.running++
     if (entry.next > queue.begun) queue.begun = entry.next
     owner.firstUncommitted ??= queue.position
@@ -195,21 +199,35 @@ export class Scheduler {
     return { cursor, entry }
   }
 
-  /** Adds the rest of its fetch response to an entry, as far as there is memory. */
-  private extend(cursor: Cursor, entry: Entry): void {
+  /** Forms the batches of every mode: adds all buffered records of a cursor to its newest entry, up to the limits. */
+  private fillBatch(cursor: Cursor, entry: Entry): void {
     const { queue } = cursor
-    while (!cursor.isLoading) {
-      if (queue.hasOpenRecords) queue.takeEntry(this.mode.records)
-      if (!queue.isInResponse || this.budget.entryBytes >= this.half) break
+    const { records: maxRecords, targetRecords } = this.mode
+    const target = Math.min(
+      maxRecords,
+      targetRecords?.(cursor, (entry.records[0] as ConsumedRecord).offset) ?? maxRecords,
+    )
+    if (cursor.isLoading) return
+    if (queue.hasOpenRecords) queue.extend(entry, maxRecords)
+    let logBytes = queue.openLogBytes
+    while (entry.count < target && queue.nextLogBytes !== null && this.mayGrow(entry)) {
+      logBytes += queue.nextLogBytes
+      if (logBytes > this.maxTaskBytes) return
       try {
         const records = queue.openOne()
         if (records.length > 0) this.opened(cursor, records)
       } catch {
         // A corrupt batch fails again in its own turn, after the records before it are handled.
-        break
+        return
       }
+      if (cursor.isLoading) return
+      queue.extend(entry, maxRecords)
     }
-    queue.merge(entry)
+  }
+
+  /** Whether there is memory for a larger batch. Slow handlers of other partitions must not reduce it to one record. */
+  private mayGrow({ bytes }: Entry): boolean {
+    return bytes < this.half / 128 || (this.budget.entryBytes < this.half && this.budget.openBytes < this.limit)
   }
 
   private nextEntry(cursor: Cursor, nowMs: number): Entry | undefined {
@@ -237,7 +255,7 @@ export class Scheduler {
         this.opened(cursor, records)
         continue
       }
-      const entry = queue.takeEntry(this.mode.records)
+      const entry = queue.takeEntry()
       const { key } = entry.records[0] as ConsumedRecord
       if (this.mode.order !== 'key' || key === null) return entry
       entry.key = Buffer.from(key).toString('latin1')

@@ -39,8 +39,8 @@ import { currentLag, followLag, knownLag } from './offsets/lag.ts'
 import { TransactionProgress } from './offsets/transaction-progress.ts'
 import { type GroupConsumerOptions, type GroupSettings, groupSettings } from './options.ts'
 
-/** How the application consumes. `batches()` is a loop, too, and `runBatches` a run. */
-type Mode = 'loop' | 'run' | 'transactions'
+/** How the application consumes. `batches()` is a loop, too. */
+type Mode = 'loop' | 'run' | 'runBatches' | 'transactions'
 
 /**
  * Reads topics as a member of a group, which shares the partitions among its members. Either iterate it (`for await`) or call `run`, only once. A
@@ -199,7 +199,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   }
 
   /**
-   * Calls the handler with the records that a fetch has returned for a partition, for several partitions concurrently if configured, until the consumer
+   * Calls the handler with the buffered records of a partition, for several partitions concurrently if configured, until the consumer
    * is closed. The handler can mark a part of its batch as handled. If it fails, the rest is retried according to `retry`; otherwise the consumer
    * commits what is handled and closes, and the call rejects with the error.
    */
@@ -210,7 +210,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     const hasCustomRetry = typeof options?.retry === 'function'
     check('consumer.runBatches', RUN_BATCHES_OPTIONS, hasCustomRetry ? { ...options, retry: undefined } : options)
     check('consumer.runBatches', HANDLER, { handler })
-    this.begin('run')
+    this.begin('runBatches')
     this.shutdown.follow(options.signal)
     const { cluster, fetchLoop, decoder, fail, rethrow: close } = this
     await runBatches({ cluster, fetchLoop, decoder, fail, close }, options, handler)
@@ -246,7 +246,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
 
   /** For `commitOffsets` of a transaction. */
   get progress(): GroupProgress {
-    if (this.mode === 'run')
+    if (this.mode === 'run' || this.mode === 'runBatches')
       throw refusal(
         'A transaction cannot commit the offsets of consumer.run, because a record counts as handled only after its handler.',
         'Use consumer.runInTransactions, or a for await loop.',
@@ -378,7 +378,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
 
   private async finishAndLeave(timedOut: AbortSignal): Promise<void> {
     await this.partitions.revoke(this.fetchLoop.owned)
-    if (this.partitions.hasLostBatches) await this.fetchLoop.until(() => !this.partitions.hasLostBatches)
+    if (this.mode === 'runBatches') await this.fetchLoop.until(() => !this.partitions.hasLostBatches)
     if (this.shutdown.hasDeadline && this.settings.commit === 'handled')
       await this.committer.commitUntil(timedOut, this.fetchLoop.owned)
     if (!timedOut.aborted) this.member.markAllRevoked()

@@ -93,8 +93,7 @@ export class GroupPartitions implements RebalanceListener {
 
   onPartitionsLost(partitions: readonly TopicPartition[]): void {
     const lost = this.findOwned(partitions)
-    if (this.deps.fetchLoop.scheduler.mode.merges === true)
-      this.lostInBatch = [...this.lostInBatch, ...lost].filter(({ running }) => running > 0)
+    this.lostInBatch = [...this.lostInBatch, ...lost].filter(({ running }) => running > 0)
     for (const owned of lost) this.remove(owned, 'lost')
   }
 

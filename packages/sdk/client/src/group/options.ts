@@ -15,7 +15,10 @@ const { flag, listOf, numberAtLeast, objectOf, oneOf, optional, text } = argumen
 export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
   extends
     DecodingOptions<K, V>,
-    Pick<ConsumerOptions, 'maxWaitMs' | 'minBytes' | 'rack' | 'maxPartitionBytes' | 'prefetchBytes' | 'committedOnly'> {
+    Pick<
+      ConsumerOptions,
+      'maxWaitMs' | 'minBytes' | 'rack' | 'maxPartitionBytes' | 'maxBatchRecords' | 'prefetchBytes' | 'committedOnly'
+    > {
   /** The group's name. Its members share the partitions of the topics. */
   readonly group: string
   /** Names, or patterns that match whole names, except that of `deadLetter`. Topics that are created later are found within seconds. */
@@ -79,6 +82,7 @@ export type GroupSettings = Required<
   Omit<
     GroupConsumerOptions,
     | 'rack'
+    | 'maxBatchRecords'
     | 'instanceId'
     | 'onRebalance'
     | 'onRevoke'
@@ -95,6 +99,7 @@ export type GroupSettings = Required<
   >
 > & {
   readonly rack?: string | undefined
+  readonly maxBatchRecords?: number | undefined
   readonly instanceId: string | null
   readonly assignor: AssignorName | readonly Assignor[]
   readonly heartbeatIntervalMs?: number

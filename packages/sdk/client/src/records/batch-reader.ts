@@ -105,6 +105,11 @@ export class BatchReader {
     return this.done ? 0 : this.bytes.length - this.at
   }
 
+  /** The size of the next batch, as it is in the log. */
+  get nextBytes(): number {
+    return this.done ? 0 : batchBytes(this.bytes, this.at)
+  }
+
   /** The records of the next batch that belong to the range; empty if there are none, and at the end. Throws `ProtocolError` for a corrupt batch. */
   read(): ConsumedRecord[] {
     if (this.done) return []

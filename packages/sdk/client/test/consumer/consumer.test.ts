@@ -151,16 +151,35 @@ describe('a consumer', () => {
     expect(records.map(text)).toEqual(['x'.repeat(100_000), 'x'.repeat(100_000), 'x'.repeat(100_000)])
   })
 
-  it('returns batches in the same order', async () => {
+  it.each([
+    [{}, [50]],
+    [{ maxBatchRecords: 23 }, [23, 23, 4]],
+    [{ maxPartitionBytes: 1 }, [10, 10, 10, 10, 10]],
+  ])('returns what has arrived as one batch, within the limits %j', async (limits, expected) => {
     await using cluster = await FakeCluster.with(TOPIC)
     fill(cluster, 5, 10)
-    const consumer = cluster.client().consumer(END)
+    const consumer = cluster.client().consumer({ ...END, ...limits })
     const sizes: number[] = []
     for await (const records of consumer.batches()) {
       sizes.push(records.length)
       expect(consumer.position[0]?.offset).toBe((records.at(-1)?.offset ?? -2) + 1)
     }
-    expect(sizes).toEqual([10, 10, 10, 10, 10])
+    expect(sizes).toEqual(expected)
+  })
+
+  it('merges the records of all fetches that have ended while the loop was busy', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    cluster.write(TOPIC, 0, 'first')
+    const client = cluster.client()
+    const consumer = client.consumer({ assign: [{ topic: TOPIC }] })
+    const batches = consumer.batches()[Symbol.asyncIterator]()
+    await batches.next()
+    for (const value of numbered(5)) {
+      const { bytesRead } = client.metrics()
+      cluster.write(TOPIC, 0, value)
+      await expect.poll(() => client.metrics().bytesRead, { interval: 1 }).toBeGreaterThan(bytesRead)
+    }
+    expect((await batches.next()).value).toHaveLength(5)
   })
 
   it('has the position after the last returned record, not after the last fetched one', async () => {

@@ -12,6 +12,7 @@ const MANNERS: readonly DispatchMode[] = [
   { order: 'loop', records: 1 },
   { order: 'loop', records: Number.POSITIVE_INFINITY },
   { order: 'partition', records: 1 },
+  { order: 'partition', records: 7 },
   { order: 'key', records: 1 },
 ]
 
@@ -87,7 +88,7 @@ function run(mode: DispatchMode, below: Below): void {
     if (owner.state === 'draining') model.replace(owner, 'lost')
   }
   // What a stuck task holds cannot be freed, and with `key` that may be a whole batch.
-  const hasCapacity = prefetchBytes >= 8_000 || mode.order === 'partition'
+  const hasCapacity = prefetchBytes >= 8_000 || (mode.order === 'partition' && mode.records === 1)
   if (hasCapacity) readBesideStuckRecord(model, mode.order === 'loop' || below(2) === 0 ? 'fails' : 'hangs')
   endAll()
   readAll(model, model.owners, (task) => model.end(task))

@@ -159,6 +159,7 @@ export class SchedulerModel {
     const begun = { ...task, offsets, key: this.logOf(task.cursor).keys.get(offsets[0] as number) ?? null }
     this.checkAllowed(begun)
     this.checkOrder(begun)
+    this.checkFull(begun)
     for (const offset of offsets) this.of(task.cursor).dueMs.set(offset, Number.POSITIVE_INFINITY)
     this.running.push(begun)
   }
@@ -187,6 +188,12 @@ export class SchedulerModel {
       assert((dueMs.get(offset) ?? 0) <= this.nowMs, 'a record comes again only after its failure and its delay')
       assert(cursor.owner.state === 'reading' || offset < Math.max(...dueMs.keys()), 'only overtaken records drain')
     }
+  }
+
+  private checkFull({ cursor, offsets }: Running): void {
+    const { mode, prefetchBytes } = this.shape
+    const isAtLimit = offsets.length === mode.records || this.scheduler.budget.openBytes >= prefetchBytes / 2
+    assert(isAtLimit || !cursor.queue.hasMore, 'a batch has all records that have arrived, up to its limits')
   }
 
   /** Tasks of earlier cursors count, too. */

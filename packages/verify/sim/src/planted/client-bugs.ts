@@ -51,6 +51,6 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
   bug('a consumer skips records whose schema is missing', [
     'sdk/client/src/consumer/record-preparation.ts',
     '    cursor.queue.trim()\n',
-    '    cursor.queue.done(cursor.queue.takeEntry(Number.POSITIVE_INFINITY))\n',
+    '    while (cursor.queue.hasOpenRecords) cursor.queue.done(cursor.queue.takeEntry())\n',
   ]),
 ].map((one) => rare('real-clients', one))

@@ -7,8 +7,8 @@ export const CONSUMER_BUGS: readonly PlantedBug[] = [
   ...[
     bug('a record is committed with the rest of its batch', [
       'sdk/client/src/consumer/queue.ts',
-      'const next = this.hasOpenRecords ? (records[0] as ConsumedRecord).offset + 1 : batch.next',
-      'const next = batch.next',
+      'entry.next = this.hasOpenRecords ? (entry.records[entry.count - 1] as ConsumedRecord).offset + 1 : batch.next',
+      'entry.next = batch.next',
     ]),
     bug('a paused partition hands out what it has fetched', [SCHEDULER, '&& !isPaused && ', '&& ']),
     bug('a consumer fetches although its memory is full', [

@@ -1,22 +1,17 @@
 import type { OwnedPartition } from '../../consumer/cursor.ts'
 
-/** Calls grow until they have this many records or take this long. */
-const MERGED = { records: 1_000, ms: 1_000 }
+/** Calls grow until they take this long. */
+const TARGET_MS = 1_000
+/** Calls that are this quick keep up at this size. Larger ones would only have more to repeat after an abort. */
+const QUICK = { ms: 40, records: 1_000 }
 /** A longer call grows too while it takes less than this multiple of a single batch: its time is then latency, which fewer records would not save. */
 const LATENCY_FACTOR = 1.5
 /** That ends at this fraction of the transaction timeout, because the next call may take twice as long. */
 const TIMEOUT_FRACTION = 0.1
 
-interface Call {
-  readonly records: number
-  readonly durationMs: number
-  /** Whether it had several batches. */
-  readonly isMerged: boolean
-}
-
 /**
- * How many records a call of the handler of `runInTransactions` gets. A handler that awaits its sends needs a round trip per call, however few records
- * it gets. So calls grow while they cannot keep up.
+ * Limits the records in a call of the handler of `runInTransactions`, so that the call ends long before its transaction
+ * times out. The cost of a record is unknown at first, so the limit starts at one and doubles with each quick call.
  */
 export class CallSizes {
   private readonly maxLatencyMs: number
@@ -33,12 +28,14 @@ export class CallSizes {
     return Math.max(this.topics.get(owner.topic)?.size ?? 1, this.partitions.get(owner) ?? 1)
   }
 
-  /** Called after a call that has used up the time of its transaction. */
-  adjust(owner: OwnedPartition, { records, durationMs, isMerged }: Call): void {
-    const earlierMs = isMerged ? this.topics.get(owner.topic)?.singleBatchMs : undefined
-    const singleBatchMs = Math.min(durationMs, earlierMs ?? durationMs)
-    const limitMs = Math.max(MERGED.ms, Math.min(LATENCY_FACTOR * singleBatchMs, this.maxLatencyMs))
-    const size = Math.min(records * (durationMs < limitMs ? 2 : 0.5), MERGED.records)
+  adjust(owner: OwnedPartition, records: number, durationMs: number): void {
+    const earlier = this.topics.get(owner.topic) ?? { size: 1, singleBatchMs: durationMs }
+    const singleBatchMs = this.next(owner) > 1 ? Math.min(durationMs, earlier.singleBatchMs) : durationMs
+    const limitMs = Math.max(TARGET_MS, Math.min(LATENCY_FACTOR * singleBatchMs, this.maxLatencyMs))
+    // A small call lowers the limit only if a full call at its pace would risk the timeout.
+    const safeSize = Math.min(earlier.size, (records * this.maxLatencyMs) / durationMs)
+    const doubled = durationMs < QUICK.ms ? Math.min(2 * records, QUICK.records) : 2 * records
+    const size = durationMs < limitMs ? Math.max(doubled, safeSize) : records / 2
     this.topics.set(owner.topic, { size, singleBatchMs })
     this.partitions.set(owner, size)
   }

@@ -94,7 +94,8 @@ export async function runBatches<K, V>(
     Promise.resolve(offsets).then(onSkipped).catch(fail)
   }
 
-  fetchLoop.scheduler.mode = { records: Number.POSITIVE_INFINITY, order: 'partition', merges: true, skipped }
+  const { maxBatchRecords = Number.POSITIVE_INFINITY } = fetchLoop.settings
+  fetchLoop.scheduler.mode = { records: maxBatchRecords, order: 'partition', asBuffers: true, skipped }
   await fetchLoop.until(begin)
   await close()
 }

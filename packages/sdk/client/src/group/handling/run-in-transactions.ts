@@ -1,5 +1,5 @@
 import { isRetriable } from '@millrace/base'
-import type { Cursor, OwnedPartition } from '../../consumer/cursor.ts'
+import type { Cursor } from '../../consumer/cursor.ts'
 import type { RecordLoop } from '../../consumer/record-loop.ts'
 import type { Task } from '../../consumer/scheduler.ts'
 import { reactionTo } from '../../error-reactions.ts'
@@ -13,6 +13,7 @@ import { isAccessError } from '../../security/authorization-error.ts'
 import { type ClientWorld, sleep } from '../../world.ts'
 import { CallSizes } from './call-sizes.ts'
 import type { HandlerContext } from './options.ts'
+import { type Call, TransactionAttempts } from './transaction-attempts.ts'
 
 /** Handles records and sends others in the same transaction. */
 export type TransactionHandler<K, V, OutK, OutV> = (
@@ -46,18 +47,12 @@ export async function handleInTransactions<K, V, OutK, OutV>(
   let failures = 0
   let failedAt = Number.NEGATIVE_INFINITY
   const sizes = new CallSizes(producer.transactionTimeoutMs)
-  // By partition, because batches of other partitions come between two attempts.
-  const attempts = new WeakMap<OwnedPartition, Map<number, number>>()
-  for await (const first of { [Symbol.asyncIterator]: () => loop.batches({ yieldsSkipped: true }) }) {
-    const begun: (readonly [OwnedPartition, number])[] = []
-    const begin = (owner: OwnedPartition, batch: typeof first): number => {
-      const { offset } = batch[0] as ConsumedRecord<K, V>
-      const tried = attempts.get(owner) ?? new Map<number, number>()
-      const attempt = (tried.get(offset) ?? 0) + 1
-      attempts.set(owner, tried.set(offset, attempt))
-      begun.push([owner, offset])
-      return attempt
-    }
+  const attempts = new TransactionAttempts()
+  // A handler that gives up after some attempts must not give up the neighbors of a failing batch.
+  const targetRecords = ({ owner }: Cursor, offset: number): number =>
+    attempts.next(owner, offset) > 1 ? 1 : sizes.next(owner)
+  for await (const first of { [Symbol.asyncIterator]: () => loop.batches({ yieldsSkipped: true, targetRecords }) }) {
+    const calls: Call[] = []
     let hasHandlerFailed = false
     const handleAll = async (transaction: Transaction<OutK, OutV>): Promise<void> => {
       const isIsolated = world.now() - failedAt <= ISOLATION_MS
@@ -67,38 +62,30 @@ export async function handleInTransactions<K, V, OutK, OutV>(
         if (records.length === 0 && (world.now() >= untilMs || transaction.signal.aborted)) return
         if (records.length === 0) continue
         const { cursor } = loop.current as Task
-        const attempt = begin(cursor.owner, records)
-        // A handler that gives up after some attempts must not give up the neighbors of a failing batch.
-        const size = attempt === 1 ? sizes.next(cursor.owner) : 1
-        let isMerged = false
-        for (; records.length < size; isMerged = true) {
-          const next = await loop.joinBatch(cursor)
-          if (next === null) break
-          begin(cursor.owner, next)
-          records = records.concat(next)
-        }
+        const { owner } = cursor
+        const call = { owner, ...offsetRange(records) }
+        const count = records.length
+        calls.push(call)
         const calledMs = world.now()
         try {
-          await handler(records, transaction, { attempt, signal: cursor.owner.signal })
+          await handler(records, transaction, { attempt: attempts.next(owner, call.first), signal: owner.signal })
         } catch (error) {
           hasHandlerFailed = true
           if (!transaction.signal.aborted) keepSeek(cursor)
           throw error
         }
-        if (isIsolated || transaction.signal.aborted) return
-        if (world.now() < untilMs) continue
-        sizes.adjust(cursor.owner, { records: records.length, durationMs: world.now() - calledMs, isMerged })
-        return
+        sizes.adjust(owner, count, world.now() - calledMs)
+        if (isIsolated || transaction.signal.aborted || world.now() >= untilMs) return
       }
-      sizes.reset()
     }
     try {
       await producer.transaction(handleAll, { signal: closed })
-      for (const [owner, offset] of begun) attempts.get(owner)?.delete(offset)
+      for (const call of calls) attempts.committed(call)
       failures = 0
     } catch (error) {
       failedAt = world.now()
       sizes.reset()
+      for (const call of calls) attempts.aborted(call)
       // If the handler has thrown it, it is about another producer, whose records a second call could write twice.
       if (isUndecided(error) && !hasHandlerFailed) {
         await awaitOutcome(producer, error, { world, signal: closed })
@@ -107,10 +94,14 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       // Even if the transaction could not begin.
       progress.aborted()
       if (closed.aborted) continue
-      if (stopsRun(error, begun)) throw error
+      if (stopsRun(error, calls)) throw error
       await sleep(world, backoff({ ...RETRY, world }, failures++), signal)
     }
   }
+}
+
+function offsetRange(records: readonly { readonly offset: number }[]): Pick<Call, 'first' | 'last'> {
+  return { first: records[0]?.offset as number, last: records.at(-1)?.offset as number }
 }
 
 /** A handler that seeks and then throws skips its batch. The abort still undoes the seek if it must redeliver earlier batches of the partition. */
@@ -143,8 +134,8 @@ async function awaitOutcome<K, V>(
 }
 
 /** Whether the error of an aborted transaction stops the run. Most errors may be a mere consequence of losing a partition. */
-function stopsRun(error: unknown, begun: readonly (readonly [OwnedPartition, number])[]): boolean {
-  return isAccessError(error) || isUndecided(error) || (!isTransient(error) && begun.every(([owner]) => owner.isHeld))
+function stopsRun(error: unknown, calls: readonly Call[]): boolean {
+  return isAccessError(error) || isUndecided(error) || (!isTransient(error) && calls.every(({ owner }) => owner.isHeld))
 }
 
 /** Whether the transaction was aborted for a reason that may not affect the next one. */

@@ -57,7 +57,7 @@ describe('batches that wait', () => {
     let nowMs = 0
     const client = cluster.client({}, { now: () => nowMs, wallMs: () => 0 })
     const consumer = client.consumer(MEMBER)
-    const running = consumer.runInTransactions(client.producer(PRODUCER), () => void (nowMs += 40))
+    const running = consumer.runInTransactions(client.producer(PRODUCER), ({ length }) => void (nowMs += 40 * length))
     await expect.poll(() => committed.at(-1)).toEqual(['0@5'])
     await consumer.close()
     await running
@@ -166,8 +166,9 @@ describe('batches that wait', () => {
     const client = cluster.client({}, { now: () => nowMs, wallMs: () => 0 })
     const consumer = client.consumer(MEMBER)
     const seen: string[] = []
-    const running = consumer.runInTransactions(client.producer(PRODUCER), ([first], _, { attempt }) => {
-      if (seen.push(`${first?.value}${attempt}`) === 2) throw new TimeoutError('a temporary error')
+    const running = consumer.runInTransactions(client.producer(PRODUCER), (records, _, { attempt }) => {
+      if (seen.push(`${records.map(({ value }) => value).join('')}${attempt}`) === 2)
+        throw new TimeoutError('a temporary error')
     })
     await expect.poll(() => committed.at(-1)).toEqual(['0@3'])
     nowMs += 11_000
@@ -175,7 +176,7 @@ describe('batches that wait', () => {
     await expect.poll(() => committed.at(-1)).toEqual(['0@5'])
     await consumer.close()
     await running
-    expect(seen).toEqual(['a1', 'b1', 'a2', 'b2', 'c1', 'd1', 'e1'])
+    expect(seen).toEqual(['a1', 'bc1', 'a2', 'b2', 'c2', 'de1'])
     expect(committed).toEqual([['0@1'], ['0@2'], ['0@3'], ['0@5']])
   })
 })
