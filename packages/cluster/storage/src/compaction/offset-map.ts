@@ -1,4 +1,5 @@
-import { hash } from 'node:crypto'
+import type { Random } from '@millrace/base'
+import { sipHash, SIPHASH_SECRET_BYTES } from './siphash.ts'
 
 /** A digest of four 32-bit words, and an offset. */
 const SLOT_BYTES = 24
@@ -6,24 +7,26 @@ const LOAD = 0.75
 const MIN_SLOTS = 16
 
 /**
- * The latest offset of every key in a part of a log, in memory of a fixed size. Keys are stored as 128 bits of SHA-256, because two keys
- * with the same digest would lose a record, and collisions of weaker hashes can be crafted.
+ * The latest offset of every key in a part of a log, in memory of a fixed size. Two keys with the same digest would lose
+ * a record. Digests therefore have 128 bits and depend on a secret of this map, so that no producer can choose such keys.
  */
 export class OffsetMap {
   /** The map has the keys of all records up to this offset; -1 while it is empty. */
   latest = -1
   count = 0
   private readonly slots: number
-  private readonly digests: Uint32Array
+  private readonly digests: Int32Array
   /** Offset + 1; 0 where the slot is free. */
   private readonly offsets: Float64Array
-  private readonly digest = new Uint32Array(4)
+  private readonly digest = new Int32Array(4)
+  private readonly secret = new Uint8Array(SIPHASH_SECRET_BYTES)
 
   /** Allocates memory for `expected` keys, but at most `limitBytes`. */
-  constructor(limitBytes: number, expected: number) {
+  constructor(limitBytes: number, expected: number, random: Random) {
+    random.fill(this.secret)
     const wanted = Math.ceil(expected / LOAD) + 1
     this.slots = Math.max(MIN_SLOTS, Math.min(wanted, Math.floor(limitBytes / SLOT_BYTES)))
-    this.digests = new Uint32Array(this.slots * 4)
+    this.digests = new Int32Array(this.slots * 4)
     this.offsets = new Float64Array(this.slots)
   }
 
@@ -33,7 +36,7 @@ export class OffsetMap {
     if (this.offsets[slot] === 0) {
       if (this.count >= this.slots * LOAD) return false
       this.count++
-      this.digests.set(this.digest, slot * 4)
+      for (let word = 0; word < 4; word++) this.digests[slot * 4 + word] = this.digest[word] as number
     }
     this.offsets[slot] = offset + 1
     return true
@@ -51,9 +54,8 @@ export class OffsetMap {
   /** The slot of the key, or the free slot for it. */
   private find(key: Uint8Array): number {
     const { digests, offsets, digest, slots } = this
-    const bytes = hash('sha256', key, 'buffer')
-    for (let word = 0; word < 4; word++) digest[word] = bytes.readUint32LE(word * 4)
-    for (let slot = (digest[0] as number) % slots; ; slot = slot + 1 === slots ? 0 : slot + 1) {
+    sipHash(this.secret, key, digest)
+    for (let slot = ((digest[0] as number) >>> 1) % slots; ; slot = slot + 1 === slots ? 0 : slot + 1) {
       if (offsets[slot] === 0) return slot
       const at = slot * 4
       if (

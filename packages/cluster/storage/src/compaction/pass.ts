@@ -57,7 +57,7 @@ export class CompactionPass {
     this.plan = plan
     this.throttler = throttler
     this.transactions = new CompactedTransactions(plan.log.observer)
-    this.map = new OffsetMap(keyMapBytes, plan.end - plan.dirtyFrom)
+    this.map = new OffsetMap(keyMapBytes, plan.end - plan.dirtyFrom, plan.log.deps.world.random.fork('keys'))
     this.generation = plan.log.generation
     this.nowMs = nowMs
     this.clock = clock
