@@ -15,7 +15,9 @@ export class Compactor {
   private readonly logs: () => Iterable<SegmentedLog>
   private throttler: Throttler | null = null
   /** Logs whose compaction failed since the last call of `run`. The next call retries them. */
-  private fail = new Set<SegmentedLog>()
+  private readonly failed = new Set<SegmentedLog>()
+  /** The logs that have had their pass in this round. */
+  private served = new WeakSet<SegmentedLog>()
   /** Logs roll once for each call of `run`, and not after each pass: records with old timestamps are overdue at once. */
   private mayRoll = false
   private readonly pauses = new Set<{ readonly log: SegmentedLog }>()
@@ -31,9 +33,8 @@ export class Compactor {
   run(settings: CompactionSettings): void {
     this.throttler?.setRate(settings.bytesPerSecond)
     this.mayRoll = true
-    if (this.throttler !== null || this.ended) return
-    this.fail = new Set()
-    this.begin(settings)
+    this.failed.clear()
+    if (this.throttler === null && !this.ended) this.begin(settings)
   }
 
   /** Begins no pass of this log until the returned function is called. */
@@ -85,7 +86,7 @@ export class Compactor {
     const nowMs = settings.nowMs?.() ?? world.clock.wallMs()
     const plans = compactionPlans(this.logs(), nowMs)
     this.counts.updateWaiting(plans, world.clock.wallMs())
-    const plan = plans.find(({ log }) => !this.fail.has(log) && ![...this.pauses].some((pause) => pause.log === log))
+    const plan = this.takeNext(plans)
     if (plan === undefined) return this.becomeIdle()
     const startedUs = world.clock.monotonicUs()
     const pass = new CompactionPass(plan, throttler, {
@@ -98,6 +99,16 @@ export class Compactor {
       else this.passSucceeded(plan.log, pass.stats, world.clock.monotonicUs() - startedUs)
       world.timers.after(0, () => this.begin(settings))
     })
+  }
+
+  /** Each log gets one pass per round, so that logs which are always dirtier or always fail cannot starve the others. */
+  private takeNext(plans: readonly CompactionPlan[]): CompactionPlan | undefined {
+    const paused = new Set(Array.from(this.pauses, ({ log }) => log))
+    const ready = plans.filter(({ log }) => !this.failed.has(log) && !paused.has(log))
+    if (ready.every(({ log }) => this.served.has(log))) this.served = new WeakSet()
+    const plan = ready.find(({ log }) => !this.served.has(log))
+    if (plan !== undefined) this.served.add(plan.log)
+    return plan
   }
 
   /** Makes the journal drop the log's records first. Otherwise a replay after a crash would restore records that the pass removes. */
@@ -132,7 +143,7 @@ export class Compactor {
   }
 
   private passFailed(log: SegmentedLog, error: IoError): void {
-    this.fail.add(log)
+    this.failed.add(log)
     // Ignore errors of a log that was closed or removed meanwhile.
     if (log.closed || error.code === 'ECLOSED') return
     this.counts.failures++
