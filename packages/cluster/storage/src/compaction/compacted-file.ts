@@ -1,4 +1,4 @@
-import { type File, LIMITS } from '@millrace/base'
+import { LIMITS } from '@millrace/base'
 import { baseOffset, encodeGap, isGap, lastOffset, leaderEpoch, type Gap } from '@millrace/records'
 import type { Segment } from '../segment/segment.ts'
 
@@ -7,18 +7,16 @@ export class CompactedFile {
   /** Whether the result differs from the original segments. */
   changed = false
   private readonly segment: Segment
-  private readonly file: File
   private readonly indexIntervalBytes: number
-  private readonly written: (bytes: number) => void
+  private readonly append: (bytes: Uint8Array) => void
   private readonly staging = new Uint8Array(LIMITS.compactionWriteBytes)
   private staged = 0
   private gap: Gap | null = null
 
-  constructor(segment: Segment, file: File, indexIntervalBytes: number, written: (bytes: number) => void) {
+  constructor(segment: Segment, indexIntervalBytes: number, append: (bytes: Uint8Array) => void) {
     this.segment = segment
-    this.file = file
     this.indexIntervalBytes = indexIntervalBytes
-    this.written = written
+    this.append = append
   }
 
   /** Adds a batch, whose bytes are copied. Throws `IoError`. */
@@ -68,10 +66,5 @@ export class CompactedFile {
   private flush(): void {
     if (this.staged > 0) this.append(this.staging.subarray(0, this.staged))
     this.staged = 0
-  }
-
-  private append(bytes: Uint8Array): void {
-    this.file.appendBlocking([bytes])
-    this.written(bytes.length)
   }
 }

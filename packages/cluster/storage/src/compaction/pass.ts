@@ -1,9 +1,9 @@
 import { type Done, type File, IoError } from '@millrace/base'
 import { CLEANED_SUFFIX } from '../disk/file-names.ts'
-import { eachLimited, inOrder } from '../disk/flow.ts'
+import { eachLimited, inOrder, tryIo } from '../disk/flow.ts'
 import type { Throttler } from '../disk/throttler.ts'
 import { cancelledError, visitBatches, type BatchVisitor } from '../segment/record-reader.ts'
-import { Segment } from '../segment/segment.ts'
+import { Segment, totalBytes } from '../segment/segment.ts'
 import type { TombstoneClock } from '../types.ts'
 import { BatchCleaner, OffsetMapBuilder } from './batch-cleaner.ts'
 import { type CompactionPlan, groupSegmentsBySize } from './plan.ts'
@@ -110,46 +110,83 @@ export class CompactionPass {
     const { log } = this.plan
     const sources = group.filter(({ removed }) => !removed)
     if (!this.alive()) return done(cancelledError(log.dir))
-    const [first] = sources
-    if (first === undefined) return done(null)
-    const bytes = totalBytes(sources)
+    if (sources.length === 0) return done(null)
+    const { space, remover } = log.deps
     // The old segments are removed after the new one is complete, so the disk needs space for both.
-    if (!log.deps.space.hasSpaceFor(bytes))
-      return done(new IoError('ENOSPC', log.dir, `the compacted segment may need ${bytes} bytes`))
-    const fresh = Segment.empty(log.dir, first.baseOffset, Math.max(...sources.map(({ modifiedMs }) => modifiedMs)))
-    log.deps.world.disk.open(fresh.logPath + CLEANED_SUFFIX, 'create', (error, file) => {
-      if (error !== null) return done(error)
-      const output = new CompactedFile(fresh, file, log.config.indexIntervalBytes, (count) =>
-        this.throttler.record(count),
-      )
-      const rewriting = { sources, fresh, output, cleaning: this.createCleaner(output) }
-      this.write(rewriting, file, (failed) => this.finishRewrite(rewriting, failed, done))
+    const fits = (): boolean => space.hasSpaceFor(totalBytes(sources))
+    if (fits()) return this.write(sources, done)
+    remover.afterDueRemovals(() =>
+      space.refresh(() => (fits() ? this.write(sources, done) : this.measure(sources, done))),
+    )
+  }
+
+  /** Finds the size of the result without writing it, because an attempt that does not fit would fill the disk. */
+  private measure(sources: readonly Segment[], done: Done<void>): void {
+    const { dir, deps } = this.plan.log
+    const rewriting = this.createRewrite(sources, () => undefined)
+    this.clean(rewriting, (error) => {
+      const { size } = rewriting.fresh
+      if (!this.sourcesExist(sources)) this.rewrite(sources, done)
+      else if (error !== null) done(error)
+      else if (isUnchanged(rewriting)) this.complete(rewriting, done)
+      else if (deps.space.hasSpaceFor(size)) this.write(sources, done)
+      else if (sources.length === 1) done(noSpaceError(dir, size))
+      else eachLimited(sources, 1, (source, ended) => this.rewrite([source], ended), done)
     })
   }
 
-  private write({ sources, output, cleaning }: Rewrite, file: File, done: Done<void>): void {
-    const alive = (): boolean => this.sourcesExist(sources)
-    const visits = (ended: Done<void>): void =>
-      eachLimited(sources, 1, (source, visited) => this.visit(source, cleaning, alive, visited), ended)
-    const finish = (ended: Done<void>): void => (tryOrFail(() => output.finish(), ended) ? file.sync(ended) : undefined)
-    const mark = (ended: Done<void>): void =>
-      alive() ? this.plan.log.marks.raisePurge(cleaning.purgedEnd, ended) : ended(null)
-    inOrder([visits, finish, mark], (failed) => file.close((closeError) => done(failed ?? closeError)))
+  private write(sources: readonly Segment[], done: Done<void>): void {
+    const { log } = this.plan
+    if (!this.sourcesExist(sources)) return this.rewrite(sources, done)
+    log.deps.world.disk.open((sources[0] as Segment).path + CLEANED_SUFFIX, 'create', (error, file) => {
+      if (error !== null) return done(error)
+      const rewriting = this.createRewrite(sources, (bytes) => this.append(file, bytes))
+      const mark = (ended: Done<void>): void =>
+        this.sourcesExist(sources) ? log.marks.raisePurge(rewriting.cleaning.purgedEnd, ended) : ended(null)
+      inOrder([(ended) => this.clean(rewriting, ended), (ended) => file.sync(ended), mark], (failed) =>
+        file.close((closeError) => this.finishRewrite(rewriting, failed ?? closeError, done)),
+      )
+    })
+  }
+
+  /** Throws `IoError`, also if producers have taken the space that was free when the rewrite began. */
+  private append(file: File, bytes: Uint8Array): void {
+    const { dir, deps } = this.plan.log
+    if (!deps.space.hasSpaceFor(bytes.length)) throw noSpaceError(dir, file.size + bytes.length)
+    file.appendBlocking([bytes])
+    deps.space.wrote(bytes.length)
+    this.throttler.record(bytes.length)
+  }
+
+  private createRewrite(sources: readonly Segment[], append: (bytes: Uint8Array) => void): Rewrite {
+    const { dir, config } = this.plan.log
+    const { baseOffset } = sources[0] as Segment
+    const fresh = Segment.empty(dir, baseOffset, Math.max(...sources.map(({ modifiedMs }) => modifiedMs)))
+    const output = new CompactedFile(fresh, config.indexIntervalBytes, append)
+    return { sources, fresh, output, cleaning: this.createCleaner(output) }
+  }
+
+  private clean({ sources, output, cleaning }: Rewrite, done: Done<void>): void {
+    const visit = (source: Segment, ended: Done<void>): void =>
+      this.visit(source, cleaning, () => this.sourcesExist(sources), ended)
+    eachLimited(sources, 1, visit, (error) => done(error ?? tryIo(() => output.finish())))
+  }
+
+  /** Carries the state of a cleaned group over to the next one. */
+  private complete({ sources, fresh, cleaning }: Rewrite, done: Done<void>): void {
+    this.transactions = cleaning.transactions
+    this.hasUnread = cleaning.hasUnread
+    for (const source of sources) source.markCleaned(fresh)
+    done(null)
   }
 
   /** Replaces the sources by the new segment. If some were removed meanwhile, rewrites the others again. */
   private finishRewrite(rewriting: Rewrite, problem: IoError | null, done: Done<void>): void {
     const { log } = this.plan
-    const { sources, fresh, output, cleaning } = rewriting
-    const cleaned = (): void => {
-      this.transactions = cleaning.transactions
-      this.hasUnread = cleaning.hasUnread
-      for (const source of sources) source.markCleaned(fresh)
-      done(null)
-    }
+    const { sources, fresh } = rewriting
+    const cleaned = (): void => this.complete(rewriting, done)
     const retry = (): void => this.rewrite(sources, done)
-    const isUnchanged = sources.length === 1 && !output.changed
-    if (problem === null && !isUnchanged && this.sourcesExist(sources))
+    if (problem === null && !isUnchanged(rewriting) && this.sourcesExist(sources))
       return this.swap(rewriting, (error, swapped) => {
         if (error !== null) done(error)
         else if (swapped) cleaned()
@@ -212,18 +249,10 @@ interface Rewrite {
   readonly cleaning: BatchCleaner
 }
 
-function totalBytes(segments: readonly Segment[]): number {
-  return segments.reduce((bytes, { size }) => bytes + size, 0)
+function isUnchanged({ sources, output }: Rewrite): boolean {
+  return sources.length === 1 && !output.changed
 }
 
-/** Runs a step. On an `IoError` calls `failed` and returns false. */
-function tryOrFail(run: () => void, failed: Done<void>): boolean {
-  try {
-    run()
-    return true
-  } catch (error) {
-    if (!(error instanceof IoError)) throw error
-    failed(error)
-    return false
-  }
+function noSpaceError(dir: string, bytes: number): IoError {
+  return new IoError('ENOSPC', dir, `the compacted segment needs at least ${bytes} bytes`)
 }

@@ -89,6 +89,14 @@ export class DiskSpace {
     return this.freeBytes - bytes >= this.options.reserveBytes / 2
   }
 
+  /** Updates `freeBytes` before the next regular check, which is needed after files were removed. */
+  refresh(done: () => void): void {
+    this.options.world.disk.volume(this.options.path, (error, volume) => {
+      if (error === null) this.freeBytes = volume.freeBytes
+      done()
+    })
+  }
+
   /** The free space at which a full disk accepts records again: a little more than the minimum, plus the reserved space. */
   get neededBytes(): number {
     const { reserved, options } = this

@@ -22,6 +22,7 @@ export class FileRemover {
   /** The directories whose removal has failed once. */
   private readonly retried = new Set<string>()
   private due: (readonly string[])[] = []
+  private readonly waiters: (() => void)[] = []
   private isRemoving = false
   private ended = false
 
@@ -56,6 +57,12 @@ export class FileRemover {
     }
   }
 
+  /** Calls back when the files whose delay has passed are gone. */
+  afterDueRemovals(done: () => void): void {
+    if (this.isRemoving) this.waiters.push(done)
+    else done()
+  }
+
   /** Stops. The next startup removes what is left. */
   end(): void {
     this.ended = true
@@ -71,11 +78,15 @@ export class FileRemover {
 
   private removeDue(): void {
     const paths = this.due.flat()
+    const waiters = this.waiters.splice(0)
     this.due = []
     this.isRemoving = paths.length > 0
     const one = (path: string, done: Done<void>): void =>
       isDeletedDir(baseName(path)) ? this.removeDir(path, done) : this.remove(path, done)
-    if (this.isRemoving) eachLimited(paths, PARALLEL_REMOVALS, one, () => this.removeDue())
+    eachLimited(paths, PARALLEL_REMOVALS, one, () => {
+      if (paths.length > 0) this.removeDue()
+      for (const waiter of waiters) waiter()
+    })
   }
 
   private removeDir(path: string, done: Done<void>): void {

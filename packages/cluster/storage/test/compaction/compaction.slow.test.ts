@@ -482,7 +482,7 @@ it('does not compact a log if the disk has no space for the new segments', () =>
   fill(of, 200, 5)
   commitAndCheckpoint(of, of.log)
   const before = all(of)
-  of.world.disk.free = 2 ** 19 + 1000
+  of.world.disk.free = 2 ** 19 + 10
   of.world.run(10_000_000)
   compact(of)
   expect(all(of)).toEqual(before)
