@@ -1,4 +1,4 @@
-import { type Done, IoError, isResourceShortage } from '@millrace/base'
+import { type Done, IoError, isResourceShortage, LIMITS } from '@millrace/base'
 import {
   baseOffset,
   batchBytes,
@@ -16,6 +16,7 @@ import { tryIo } from '../disk/flow.ts'
 import type { VisitBatch, WalkEnd, WalkRequest } from '../segment/batch-walk.ts'
 import { indexAfter, indexAt, type Segment, walkSegment } from '../segment/segment.ts'
 import { CorruptLogError, readSegment, UnreadableError } from '../segment/segment-file.ts'
+import type { IndexedPosition } from '../segment/segment-index.ts'
 import type { LogState } from './log-state.ts'
 
 /** How often a search rebuilds an index. If the rebuilt index still contradicts the log, the log is damaged. */
@@ -155,12 +156,14 @@ export class LogSearch {
   private segmentMax(segment: Segment, done: Done<number>): void {
     const indexed = this.indexedMax(segment)
     if (indexed !== null) return done(null, indexed)
-    let max = -1
+    const takesOneRead = segment.size <= LIMITS.segmentChunkBytes
+    const known = takesOneRead ? null : segment.readIndexedEnd(this.log.deps.world.disk)
+    let max = known?.maxTimestamp ?? -1
     const visit: VisitBatch = (bytes, at) => {
       max = Math.max(max, batchMaxTimestamp(bytes, at))
       return true
     }
-    this.walkHeaders(segment, visit, (error) => done(error, max))
+    this.walkHeaders(segment, { from: known?.position ?? 0, visit }, (error) => done(error, max))
   }
 
   /** The max timestamp of the records at and above the log start, which lies in this segment and maybe inside a batch. */
@@ -174,7 +177,7 @@ export class LogSearch {
       else max = Math.max(max, batchMaxTimestamp(bytes, at))
       return true
     }
-    this.walkHeaders(segment, visit, (error) => {
+    this.walkHeaders(segment, { from: 0, visit }, (error) => {
       if (error !== null || straddling === null) return done(error, max)
       const wanted: RecordPredicate = (time, offset) => {
         if (offset >= logStart) max = Math.max(max, time)
@@ -184,9 +187,9 @@ export class LogSearch {
     })
   }
 
-  private walkHeaders(segment: Segment, visit: VisitBatch, done: Done<void>): void {
+  private walkHeaders(segment: Segment, request: Pick<WalkRequest, 'from' | 'visit'>, done: Done<void>): void {
     const checkDamage = this.checkDamage(segment)
-    this.walk(segment, { from: 0, checkCrc: false, visit }, (error, end) =>
+    this.walk(segment, { ...request, checkCrc: false }, (error, end) =>
       done(error ?? (end.why === 'damage' ? checkDamage(damageAt(segment, end)) : null)),
     )
   }
@@ -238,11 +241,23 @@ export class LogSearch {
   }
 
   private searchSegment(segmentQuery: SegmentQuery): void {
+    const { segment, query } = segmentQuery
+    const { index } = segment
+    const before = index.offsetBeforeTime(query.timestamp)
+    const start = before === null ? null : index.lookup(Math.max(before, segment.relative(this.log.logStart - 1)))
+    const rise = index.lookupBeforeRise(query.timestamp)
+    if (start === null || rise === null) this.withIndex('load', segmentQuery)
+    else this.scan(segmentQuery, start, rise)
+  }
+
+  /**
+   * Reads batches from `start` on. The index rules out those before `rise`, so a long stretch of them is skipped, unless
+   * it begins with batches whose timestamps an earlier release has left out of the index.
+   */
+  private scan(segmentQuery: SegmentQuery, start: IndexedPosition, rise: IndexedPosition): void {
     const { segment, query, done } = segmentQuery
     const { timestamp } = query
-    const before = segment.index.offsetBeforeTime(timestamp)
-    const start = before === null ? null : segment.index.lookup(before)
-    if (start === null) return this.withIndex('load', segmentQuery)
+    let skipFrom = start.position + LIMITS.unindexedBytes
     let found: BatchLocation | null = null
     let straddling: BatchLocation | null = null
     let previous: BatchLocation | null = null
@@ -262,15 +277,19 @@ export class LogSearch {
       }
       if (matches && nextOffset(bytes, at) > logStart) straddling = { segment, position, size, isSure: false }
       previous = hasUnknownMaximum(bytes, at) ? { segment, position, size, isSure: false } : null
-      return true
+      if (previous !== null || straddling !== null) skipFrom = Infinity
+      return position < skipFrom || position >= rise.position
     }
     const checkDamage = this.checkDamage(segment)
+    const isStale = this.watchTruncation()
     this.walk(segment, { from: start.position, checkCrc: true, visit }, (error, end) => {
       if (error !== null) return done(error, null)
       const matchesIndex = start.lastOffset < 0 || first === start.lastOffset
       if (!matchesIndex && query.rebuildsLeft-- > 0) return this.withIndex('rebuild', segmentQuery)
       if (problem !== null) return done(checkDamage(damageAt(segment, { ...end, detail: problem })), null)
       if (end.why === 'damage') return done(checkDamage(damageAt(segment, end)), null)
+      const skips = end.why === 'stopped' && found === null
+      if (skips) return isStale() || segment.removed ? done(null, null) : this.scan(segmentQuery, rise, rise)
       this.searchBatches({ unsure: [straddling, previous], found }, timestamp, done)
     })
   }

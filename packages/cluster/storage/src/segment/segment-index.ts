@@ -153,9 +153,23 @@ export class SegmentIndex {
     return count === 0 ? -1 : this.times.int32(count - 1, 8)
   }
 
+  /**
+   * The last indexed batch before the max timestamp reaches `timestamp`. It is far after `offsetBeforeTime` if that
+   * maximum has not risen for long. Returns null if the index must be loaded first.
+   */
+  lookupBeforeRise(timestamp: number): IndexedPosition | null {
+    const { times } = this
+    const older = times.countUpTo(timestamp - 1, 0, true)
+    if (older === null) return null
+    if (times.count === 0 && this.maxTimestamp < 0) return START
+    return this.lookup(older === times.count ? Infinity : times.int32(older, 8) - 1)
+  }
+
   /** Writes the entries in memory to the files. Returns whether that created one. Throws `IoError`, and then the entries stay in memory. */
   flush(disk: Disk): boolean {
     this.version++
+    // A lost time index becomes an empty file, which beside offset entries would mean that no record has a timestamp.
+    if (this.times.needsRebuild && this.times.loaded === null) this.offsets.reset()
     let created = this.offsets.flush(disk)
     const rejected = tryIo(() => (created = this.times.flush(disk) || created))
     // A full disk leaves the file missing or with an invalid size, so that startup rebuilds it.

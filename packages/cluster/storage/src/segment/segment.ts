@@ -3,6 +3,7 @@ import {
   baseOffset,
   BATCH_HEADER_BYTES,
   batchBytes,
+  batchMaxTimestamp,
   codec,
   isControl,
   isGap,
@@ -55,6 +56,13 @@ export interface BatchBoundary {
   readonly epoch: number
   /** The leader epoch of a gap that begins here and of which a part stays; -1 if there is none. */
   readonly gapEpoch?: number
+}
+
+/** The end of the last batch in the index files, its size, and the entry of the time index that applies there. */
+export interface IndexedEnd extends BatchBoundary {
+  readonly size: number
+  readonly maxTimestamp: number
+  readonly offsetOfMax: number
 }
 
 /**
@@ -344,15 +352,29 @@ export class Segment implements FileOwner {
   }
 
   private resumeAtLast(disk: Disk, file: File): BatchBoundary {
-    const { index } = this
-    const lastOffset = tryRead(() => index.offsets.readLastBlocking(disk))
-    const lastTime = tryRead(() => index.times.readLastBlocking(disk))
-    const entry = lastOffset === null || lastOffset.count === 0 ? null : lastOffset
-    const after = entry && this.batchEnd(file, { position: entry.int32(0, 4), lastOffset: entry.int32(0, 0) })
-    if (after === null || lastTime === null || lastTime.count === 0 || !this.isPlausibleTime(lastTime))
-      return this.startFromBeginning()
-    index.resume(after.size, lastTime.int64(0, 0), lastTime.int32(0, 8))
-    return after
+    const end = this.indexedEnd(disk, file)
+    if (end === null) return this.startFromBeginning()
+    this.index.resume(end.size, end.maxTimestamp, end.offsetOfMax)
+    return end
+  }
+
+  /** Reads how far the index files cover the segment, synchronously. Returns null if they cannot be used. */
+  readIndexedEnd(disk: Disk): IndexedEnd | null {
+    return tryRead(() => withFile(disk, this.logPath, 'read', (file) => this.indexedEnd(disk, file)))
+  }
+
+  private indexedEnd(disk: Disk, file: File): IndexedEnd | null {
+    const { offsets, times } = this.index
+    const entry = tryRead(() => offsets.readLastBlocking(disk))
+    const time = tryRead(() => times.readLastBlocking(disk))
+    if (entry === null || entry.count === 0 || time === null || !this.isPlausibleTime(time)) return null
+    const position = entry.int32(0, 4)
+    const end = this.batchEnd(file, { position, lastOffset: entry.int32(0, 0) })
+    if (end === null) return null
+    if (time.count > 0) return { ...end, maxTimestamp: time.int64(0, 0), offsetOfMax: time.int32(0, 8) }
+    // The time index of records without timestamps is empty, but so is one that has lost its entries.
+    const isComplete = times.fileBytes === 0 && !hasTimestamp(file, 0) && !hasTimestamp(file, position)
+    return isComplete ? { ...end, maxTimestamp: -1, offsetOfMax: 0 } : null
   }
 
   private isPlausibleTime(last: IndexTable): boolean {
@@ -528,8 +550,14 @@ export function walkSegment(
   walk(null)
 }
 
+function hasTimestamp(file: File, position: number): boolean {
+  const header = new Uint8Array(BATCH_HEADER_BYTES)
+  readSegmentBlocking(file, position, header)
+  return batchMaxTimestamp(header, 0) >= 0
+}
+
 /** Returns null if the file cannot be read. */
-function tryRead(read: () => IndexTable): IndexTable | null {
+function tryRead<T>(read: () => T): T | null {
   try {
     return read()
   } catch (error) {
