@@ -3,6 +3,7 @@ import { gunzip, gunzipSync, zstdDecompress, zstdDecompressSync } from 'node:zli
 import { InvalidBatch } from '../errors.ts'
 import { inflateLz4 } from './lz4.ts'
 import { inflateSnappy } from './snappy.ts'
+import { splitZstdFrames } from './zstd-frames.ts'
 
 /** The usual ratio of decompressed to compressed size. */
 const TYPICAL_RATIO = 5
@@ -11,7 +12,7 @@ const MAX_CHUNK_BYTES = 1024 * 1024
 
 /**
  * Decompresses a records section synchronously, to at most `limit` bytes. Throws {@link InvalidBatch} with code 10 if the result would be
- * larger, and with code 87 if the bytes are invalid. With `none` it returns the bytes themselves. Of several zstd or LZ4 frames it reads
+ * larger, and with code 87 if the bytes are invalid. With `none` it returns the bytes themselves. Of several LZ4 frames it reads
  * only the first.
  */
 export function inflate(codec: Codec, bytes: Uint8Array, limit: number): Uint8Array {
@@ -25,7 +26,7 @@ export function inflate(codec: Codec, bytes: Uint8Array, limit: number): Uint8Ar
     case 'lz4':
       return inflateLz4(bytes, limit)
     case 'zstd':
-      return zlib(codec, limit, () => zstdDecompressSync(bytes, outputOptions(bytes, limit)))
+      return zlib(codec, limit, () => inflateZstd(bytes, limit))
     default:
       return unreachable(codec, 'codec')
   }
@@ -41,12 +42,52 @@ export function inflateAsync(
   const finish = (error: Error | null, inflated: Uint8Array): void =>
     error === null ? done(null, inflated) : done(failure(codec, limit, error), bytes)
   if (codec === 'gzip') gunzip(bytes, outputOptions(bytes, limit), finish)
-  else if (codec === 'zstd') zstdDecompress(bytes, outputOptions(bytes, limit), finish)
+  else if (codec === 'zstd') inflateZstdAsync(bytes, limit, finish)
   else
     void Promise.resolve().then(() => {
       const outcome = attempt(codec, bytes, limit)
       done(outcome.error, outcome.inflated)
     })
+}
+
+function inflateZstd(bytes: Uint8Array, limit: number): Uint8Array {
+  const parts: Uint8Array[] = []
+  let left = limit
+  for (const frame of splitZstdFrames(bytes)) {
+    const part = zstdDecompressSync(frame, outputOptions(frame, left))
+    left -= part.length
+    if (left < 0) throw tooLarge('zstd', limit)
+    parts.push(part)
+  }
+  return joined(parts)
+}
+
+function inflateZstdAsync(
+  bytes: Uint8Array,
+  limit: number,
+  done: (error: Error | null, inflated: Uint8Array) => void,
+): void {
+  const parts: Uint8Array[] = []
+  const next = (frames: readonly Uint8Array[], left: number): void => {
+    const frame = frames[parts.length]
+    if (left < 0) return done(tooLarge('zstd', limit), bytes)
+    if (frame === undefined) return done(null, joined(parts))
+    zstdDecompress(frame, outputOptions(frame, left), (error, part) => {
+      if (error !== null) return done(error, bytes)
+      parts.push(part)
+      next(frames, left - part.length)
+    })
+  }
+  void Promise.resolve(bytes)
+    .then(splitZstdFrames)
+    .then(
+      (frames) => next(frames, limit),
+      (error: unknown) => done(error as Error, bytes),
+    )
+}
+
+function joined(parts: readonly Uint8Array[]): Uint8Array {
+  return parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts)
 }
 
 /**
@@ -76,11 +117,13 @@ function zlib(codec: Codec, limit: number, run: () => Uint8Array): Uint8Array {
 }
 
 function failure(codec: Codec, limit: number, error: Error): InvalidBatch {
+  if (error instanceof InvalidBatch) return error
   return (error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE'
-    ? new InvalidBatch(
-        ErrorCode.MESSAGE_TOO_LARGE,
-        `${codec}: the data decompresses to more than the limit of ${limit} bytes`,
-        error,
-      )
+    ? tooLarge(codec, limit, error)
     : new InvalidBatch(ErrorCode.INVALID_RECORD, `${codec}: ${error.message}`, error)
+}
+
+function tooLarge(codec: Codec, limit: number, cause?: Error): InvalidBatch {
+  const message = `${codec}: the data decompresses to more than the limit of ${limit} bytes`
+  return new InvalidBatch(ErrorCode.MESSAGE_TOO_LARGE, message, cause)
 }

@@ -2,7 +2,8 @@
 // batch. Only the undocumented handle of a stream can write into the caller's memory. Without that handle, callers use the public functions.
 import type { Transform } from 'node:stream'
 import { constants, createGunzip, createZstdDecompress, type Gunzip, type ZlibReset } from 'node:zlib'
-import { type Arena, dataView } from './arena.ts'
+import type { Arena } from './arena.ts'
+import { isOneZstdFrame, windowBytes } from './zstd-frames.ts'
 
 type Range = [bytes: Uint8Array, at: number, length: number]
 
@@ -54,37 +55,4 @@ export function inflateZstdInto(bytes: Uint8Array, arena: Arena, limit: number):
   if (!isOneZstdFrame(bytes)) return null
   // With this much room zstd follows references beyond the window, which a consumer's decoder cannot.
   return zstd.inflate(bytes, arena.bytes, Math.min(limit, windowBytes(bytes) + 1))
-}
-
-const ZSTD_MAGIC = 0xfd2fb528
-const SINGLE_SEGMENT = 0x20
-const HAS_CHECKSUM = 0x04
-const HAS_DICTIONARY = 0x03
-/** 8 MiB, the window of level 19. The context keeps the memory for it. */
-const MAX_WINDOW_DESCRIPTOR = 13 << 3
-const BLOCK_HEADER_BYTES = 3
-const MAX_BLOCK_BYTES = 128 * 1024
-const RLE_BLOCK = 1
-
-/** The window of a frame, rounded down to a power of two. */
-function windowBytes(frame: Uint8Array): number {
-  return ((frame[4] as number) & SINGLE_SEGMENT) === 0 ? 1024 << ((frame[5] as number) >>> 3) : Infinity
-}
-
-/** Whether the bytes are exactly one frame (RFC 8878, section 3.1.1), without a dictionary or an unusually large window. */
-function isOneZstdFrame(bytes: Uint8Array): boolean {
-  const view = dataView(bytes)
-  if (bytes.length < 6 || view.getUint32(0, true) !== ZSTD_MAGIC) return false
-  const flags = view.getUint8(4)
-  const hasWindow = (flags & SINGLE_SEGMENT) === 0
-  if ((flags & HAS_DICTIONARY) !== 0 || (hasWindow && view.getUint8(5) > MAX_WINDOW_DESCRIPTOR)) return false
-  const contentSizeBytes = hasWindow && flags >>> 6 === 0 ? 0 : 1 << (flags >>> 6)
-  for (let at = (hasWindow ? 6 : 5) + contentSizeBytes; at + BLOCK_HEADER_BYTES <= bytes.length;) {
-    const header = view.getUint16(at, true) | (view.getUint8(at + 2) << 16)
-    if (header >>> 3 > MAX_BLOCK_BYTES) return false
-    at += BLOCK_HEADER_BYTES + (((header >>> 1) & 3) === RLE_BLOCK ? 1 : header >>> 3)
-    const isLast = (header & 1) === 1
-    if (isLast) return at + ((flags & HAS_CHECKSUM) === 0 ? 0 : 4) === bytes.length
-  }
-  return false
 }
