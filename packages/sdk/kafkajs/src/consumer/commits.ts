@@ -5,6 +5,7 @@ import type { Session } from '../session.ts'
 import type { Offsets, TopicOffsets } from '../types.ts'
 import { parseCommit } from './arguments.ts'
 import { isRebalanceError } from './failures.ts'
+import { partitionKey } from './partition-controls.ts'
 import type { ConsumerRunConfig } from './types.ts'
 
 /** From this lag on, a partition is catching up. */
@@ -18,7 +19,7 @@ interface CommitsDeps {
   readonly fail: (error: unknown) => void
 }
 
-/** Decides when to commit. The client knows what is handled, and orders and retries the requests. */
+/** Decides when to commit. The client knows what is handled, and orders, merges and retries the requests. */
 export class Commits {
   readonly isAutomatic: boolean
   private readonly deps: CommitsDeps
@@ -26,6 +27,8 @@ export class Commits {
   private readonly threshold: number
   /** By topic. The position of other partitions has moved only by a seek or a reset, for which kafkajs reports no commit. */
   private readonly resolvedPartitions = new Map<string, Set<number>>()
+  /** The latest unanswered commit of each partition's resolved offset. */
+  private readonly inFlight = new Map<string, { readonly offset: number; readonly committing: Promise<void> }>()
   private lastMs = Date.now()
   private resolvedSinceLast = 0
   /** The last commit after a batch. Never rejects. */
@@ -73,16 +76,29 @@ export class Commits {
     await new Promise(setImmediate)
   }
 
+  /** Offsets that are already on their way are awaited, not sent again: concurrent partitions would have to take turns. */
   async commitResolved(): Promise<void> {
-    await this.background
-    const offsets = this.deps.consumer.uncommitted
+    const { inFlight } = this
+    const offsets: NewOffset[] = []
+    const earlier = new Set<Promise<void>>()
+    for (const position of this.deps.consumer.uncommitted) {
+      const sent = inFlight.get(partitionKey(position))
+      if (sent?.offset === position.offset) earlier.add(sent.committing)
+      else offsets.push(position)
+    }
     const reported = offsets.filter(({ topic, partition }) => this.resolvedPartitions.get(topic)?.has(partition))
-    await this.send(offsets, toTopicOffsets(reported), { force: false })
+    const committing: Promise<void> = this.send(offsets, toTopicOffsets(reported), { force: false }).finally(() => {
+      for (const key of offsets.map(partitionKey))
+        if (inFlight.get(key)?.committing === committing) inFlight.delete(key)
+    })
+    for (const position of offsets) inFlight.set(partitionKey(position), { offset: position.offset, committing })
+    await Promise.all([...earlier, committing])
   }
 
   /** Commits the application's offsets, also those of partitions that are not assigned. */
   async commit({ topics }: Offsets): Promise<void> {
     const offsets = topics.flatMap(({ topic, partitions }) => partitions.map((one) => parseCommit({ ...one, topic })))
+    for (const offset of offsets) this.inFlight.delete(partitionKey(offset))
     await this.send(offsets, topics, { force: true })
   }
 

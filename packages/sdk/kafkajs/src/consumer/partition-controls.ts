@@ -28,9 +28,9 @@ export class PartitionControls {
 
   /** Called before the first record of these partitions, and with none when they are about to be released. */
   setAssignment(partitions: readonly TopicPartition[]): void {
-    this.assigned = new Map(partitions.map((partition) => [key(partition), partition]))
+    this.assigned = new Map(partitions.map((partition) => [partitionKey(partition), partition]))
     for (const partition of partitions) if (this.isPaused(partition)) this.deps.consumer.pause(partition)
-    for (const position of this.resolving) this.seeks.delete(key(position))
+    for (const position of this.resolving) this.seeks.delete(partitionKey(position))
     for (const seek of this.seeks.values()) void this.applySeek(seek)
   }
 
@@ -54,7 +54,7 @@ export class PartitionControls {
 
   /** Returns a function that tells whether the application has called `seek` for the partition since. */
   watchSeeks(partition: TopicPartition): () => boolean {
-    const name = key(partition)
+    const name = partitionKey(partition)
     const count = this.seekCounts.get(name)
     return () => this.seekCounts.get(name) !== count
   }
@@ -63,13 +63,13 @@ export class PartitionControls {
   resolve(resolved: NewOffset): void {
     const { offset, ...partition } = resolved
     const seek = { ...partition, to: { offset }, resolved }
-    this.seeks.set(key(seek), seek)
+    this.seeks.set(partitionKey(seek), seek)
     void this.applySeek(seek)
   }
 
   seek(seek: Seek): void {
-    this.seekCounts.set(key(seek), (this.seekCounts.get(key(seek)) ?? 0) + 1)
-    this.seeks.set(key(seek), seek)
+    this.seekCounts.set(partitionKey(seek), (this.seekCounts.get(partitionKey(seek)) ?? 0) + 1)
+    this.seeks.set(partitionKey(seek), seek)
     void this.applySeek(seek)
   }
 
@@ -77,12 +77,12 @@ export class PartitionControls {
   private async applySeek(seek: Seek): Promise<void> {
     const { consumer, commitsSeeks, fail } = this.deps
     const { assigned } = this
-    const partition = assigned.get(key(seek))
+    const partition = assigned.get(partitionKey(seek))
     if (partition === undefined) return
     try {
       const offset = await consumer.seek(partition, seek.to)
-      if (this.assigned !== assigned || this.seeks.get(key(seek)) !== seek) return
-      this.seeks.delete(key(seek))
+      if (this.assigned !== assigned || this.seeks.get(partitionKey(seek)) !== seek) return
+      this.seeks.delete(partitionKey(seek))
       if (commitsSeeks) await consumer.commit([{ ...partition, offset }])
     } catch (error) {
       if (this.assigned === assigned) fail(error)
@@ -90,6 +90,6 @@ export class PartitionControls {
   }
 }
 
-function key({ topic, partition }: TopicPartition): string {
+export function partitionKey({ topic, partition }: TopicPartition): string {
   return `${topic}/${partition}`
 }

@@ -1,5 +1,5 @@
 import { ErrorCode, isRetriable, ZERO_UUID } from '@millrace/base'
-import { responseError } from '../../cluster/check-response.ts'
+import { type ErrorFields, responseError } from '../../cluster/check-response.ts'
 import type { NewOffset } from '../../cluster/committed-offsets.ts'
 import { type OwnedPartition, UNKNOWN_OFFSET, UNKNOWN_TOPIC_ERRORS } from '../../consumer/cursor.ts'
 import { reactionTo } from '../../error-reactions.ts'
@@ -7,6 +7,7 @@ import { KafkaError } from '../../errors.ts'
 import { partitionName } from '../../records/topic-partition.ts'
 import { type ClientWorld, sleep } from '../../world.ts'
 import type { Member } from '../membership/member.ts'
+import { CommitQueue } from './commit-queue.ts'
 import type { GroupStart } from './group-start.ts'
 import type { GroupOffsets, OffsetInTopic } from './group-offsets.ts'
 
@@ -26,11 +27,28 @@ export interface UncommittedOffset extends OffsetInTopic {
   readonly owner: OwnedPartition
 }
 
-/** Commits offsets, one request at a time, so that an older one never overwrites a newer one. Each attempt recomputes them from the live cursors. */
+/** One call that commits offsets. Several share a request, but each has the outcome of its own partitions. */
+interface Commit extends PromiseWithResolvers<void> {
+  readonly derive: () => readonly UncommittedOffset[]
+  /** The partitions that a retry leaves out, because it could undo a later call that has succeeded for them. */
+  readonly done: Set<string>
+}
+
+/** The calls that have no outcome yet, in their order, each with its offsets in the latest attempt. */
+type OpenCommits = Map<Commit, readonly UncommittedOffset[]>
+
+/** The offsets and the errors of one request, by partition. */
+interface Attempt {
+  readonly sent: ReadonlyMap<string, UncommittedOffset>
+  readonly refused: ReadonlyMap<string, ErrorFields>
+}
+
+/** Commits offsets in the order of the calls. Each attempt recomputes them from the live cursors. */
 export class Committer {
   /** Resolves when all started commits have completed. */
   ended: Promise<unknown> = Promise.resolve()
   private readonly deps: CommitterDeps
+  private readonly queue = new CommitQueue<Commit>((commits) => this.send(commits))
 
   constructor(deps: CommitterDeps) {
     this.deps = deps
@@ -52,7 +70,7 @@ export class Committer {
    * partitions are read by other members, starting at the last commit.
    */
   commit(owners: readonly OwnedPartition[]): Promise<void> {
-    return this.enqueue(() => this.uncommittedOffsets(owners))
+    return this.enqueue(owners, () => this.uncommittedOffsets(owners))
   }
 
   /** Like `commit`, but outlasts the client's retry timeout: it gives up only at the signal, or after a permanent error. Never rejects. */
@@ -63,7 +81,9 @@ export class Committer {
 
   /** Commits the group's start offsets, unless another commit comes first: what is handled after that may belong to a transaction. */
   commitStartOffsets(owners: readonly OwnedPartition[]): Promise<void> {
-    return this.enqueue(() => this.uncommittedOffsets(owners.filter(({ mustCommitStart }) => mustCommitStart)))
+    const commit = createCommit(() => this.uncommittedOffsets(owners.filter(({ mustCommitStart }) => mustCommitStart)))
+    void this.queue.alone(owners, () => this.send([commit]))
+    return this.track(commit.promise)
   }
 
   /** Commits these offsets, regardless of what was handled, unless their topics are recreated meanwhile. `force` also repeats this member's last commit, which others may have replaced. */
@@ -80,7 +100,8 @@ export class Committer {
       },
       isNew: () => force || owner.committed !== offset || metadata !== undefined,
     }))
-    return this.enqueue(() =>
+    const owners = given.map(([owner]) => owner)
+    return this.enqueue(owners, () =>
       offsets.filter(({ pending, isNew }) => isOfPresentTopic(pending) && isNew()).map(({ pending }) => pending),
     )
   }
@@ -88,14 +109,8 @@ export class Committer {
   /** Commits offsets of partitions that this member does not own. It is not retried after a rebalance. */
   async commitUnowned(given: readonly NewOffset[]): Promise<void> {
     if (given.length === 0) return
-    const { offsets, member } = this.deps
     const byName = given.map((offset) => ({ ...offset, topicId: ZERO_UUID }))
-    const [refused] = await this.inTurn(() =>
-      offsets.commit(
-        () => byName,
-        () => member().groupMetadata,
-      ),
-    )
+    const [refused] = await this.track(this.queue.alone(given, () => this.request(() => byName)))
     if (refused !== undefined) throw responseError(refused[1], `commit for ${refused[0]}`)
   }
 
@@ -111,48 +126,98 @@ export class Committer {
     return { topic, partition, topicId, owner, ...this.deps.groupStart.mark(owner.cursor) }
   }
 
-  private enqueue(derive: () => readonly UncommittedOffset[]): Promise<void> {
-    return this.inTurn(() => this.send(() => derive().filter(isAllowed)))
+  private enqueue(owners: readonly OwnedPartition[], derive: Commit['derive']): Promise<void> {
+    const commit = createCommit(derive)
+    this.queue.merge(owners, commit)
+    return this.track(commit.promise)
   }
 
-  private inTurn<T>(commit: () => Promise<T>): Promise<T> {
-    const committing = this.ended.then(commit)
-    this.ended = committing.catch(() => undefined)
+  private track<T>(committing: Promise<T>): Promise<T> {
+    const settled = committing.catch(() => undefined)
+    this.ended = this.ended.then(() => settled)
     return committing
   }
 
-  private async send(derive: () => readonly UncommittedOffset[]): Promise<void> {
-    const { world, offsets, member, signal } = this.deps
-    while (derive().length > 0) {
-      let sent: readonly UncommittedOffset[] = []
-      const attempt = (): readonly OffsetInTopic[] => {
-        sent = derive()
-        // Until the response arrives.
-        for (const { owner } of sent) owner.committed = UNKNOWN_OFFSET
-        return sent.map(withoutOwner)
+  private request(derive: () => readonly OffsetInTopic[]): Promise<ReadonlyMap<string, ErrorFields>> {
+    const { offsets, member } = this.deps
+    return offsets.commit(derive, () => member().groupMetadata)
+  }
+
+  /** Settles each of the commits. Never rejects. */
+  private async send(commits: readonly Commit[]): Promise<void> {
+    const { world, signal } = this.deps
+    const open: OpenCommits = new Map(commits.map((commit) => [commit, []]))
+    try {
+      for (let sent = mergeOffsets(open); sent.size > 0; sent = mergeOffsets(open)) {
+        const refused = await this.request(() => {
+          sent = mergeOffsets(open)
+          return Array.from(sent.values(), withoutOwner)
+        })
+        for (const [name, pending] of sent) if (!refused.has(name)) this.committed(pending)
+        for (const [commit, own] of open) if (this.settle(commit, own, { sent, refused })) open.delete(commit)
+        if (open.size > 0) await sleep(world, RETRY_MS, signal)
       }
-      const refused = await offsets.commit(attempt, () => member().groupMetadata)
-      let rebalanceError: KafkaError | null = null
-      let failure: KafkaError | null = null
-      for (const pending of sent) {
-        const result = refused.get(partitionName(pending))
-        const code = result?.errorCode ?? ErrorCode.NONE
-        if (code === ErrorCode.NONE) this.committed(pending)
-        // The offset of an unknown topic stays uncommitted, in case the topic still exists.
-        if (code === ErrorCode.NONE || UNKNOWN_TOPIC_ERRORS.has(code)) continue
-        const error = responseError(result, describeOperation(pending))
-        // The group may have started a generation that this member is about to learn of. If the member was removed, the next heartbeat reports that.
-        const reaction = code === ErrorCode.ILLEGAL_GENERATION ? 'rebalance' : reactionTo(code)
-        if (reaction === 'join' && pending.owner.isHeld) member().fenced()
-        if (reaction === 'rebalance') rebalanceError = error
-        else failure ??= error
-      }
-      if (failure !== null) throw failure
-      if (rebalanceError === null) return
-      if (signal.aborted) throw rebalanceError
-      await sleep(world, RETRY_MS, signal)
+    } catch (error) {
+      for (const commit of open.keys()) commit.reject(error)
     }
   }
+
+  /** Returns false if the commit has to be retried. */
+  private settle(commit: Commit, own: readonly UncommittedOffset[], { sent, refused }: Attempt): boolean {
+    const { member, signal } = this.deps
+    let mustRetry = false
+    let failure: KafkaError | null = null
+    for (const pending of own) {
+      const name = partitionName(pending)
+      const result = refused.get(name)
+      if (result === undefined) commit.done.add(name)
+      // The offset of an unknown topic stays uncommitted, in case the topic still exists.
+      if (result === undefined || UNKNOWN_TOPIC_ERRORS.has(result.errorCode)) continue
+      const code = result.errorCode
+      // The group may have started a generation that this member is about to learn of. If the member was removed, the
+      // next heartbeat reports that.
+      const reaction = code === ErrorCode.ILLEGAL_GENERATION ? 'rebalance' : reactionTo(code)
+      if (reaction === 'join' && pending.owner.isHeld) member().fenced()
+      const isOfLaterCall =
+        code === ErrorCode.OFFSET_METADATA_TOO_LARGE && sent.get(name)?.metadata !== pending.metadata
+      if (isOfLaterCall || (reaction === 'rebalance' && !signal.aborted)) mustRetry = true
+      else failure ??= responseError(result, describeOperation(pending))
+    }
+    if (failure !== null) commit.reject(failure)
+    else if (mustRetry) return false
+    else commit.resolve()
+    return true
+  }
+}
+
+function createCommit(derive: Commit['derive']): Commit {
+  return { ...Promise.withResolvers<void>(), derive, done: new Set() }
+}
+
+/**
+ * Returns the offsets of the next attempt by partition, where the last call wins. It settles and removes the calls that
+ * have nothing to commit or have lost a partition. If the last remaining call has lost one, it throws that error.
+ */
+function mergeOffsets(open: OpenCommits): ReadonlyMap<string, UncommittedOffset> {
+  const merged = new Map<string, UncommittedOffset>()
+  for (const commit of open.keys()) {
+    let own: readonly UncommittedOffset[] = []
+    try {
+      own = commit.derive().filter((pending) => !commit.done.has(partitionName(pending)) && isAllowed(pending))
+      if (own.length === 0) commit.resolve()
+    } catch (error) {
+      if (open.size === 1) throw error
+      commit.reject(error)
+    }
+    if (own.length === 0) open.delete(commit)
+    else open.set(commit, own)
+    for (const pending of own) {
+      // It stays unknown until the response, so a later call that returns to the committed offset is not skipped.
+      pending.owner.committed = UNKNOWN_OFFSET
+      merged.set(partitionName(pending), pending)
+    }
+  }
+  return merged
 }
 
 /** An offset in its public form. */

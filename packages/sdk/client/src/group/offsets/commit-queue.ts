@@ -1,0 +1,68 @@
+import { partitionName, type TopicPartition } from '../../records/topic-partition.ts'
+
+/** A broker handles the requests of a connection one by one, so more would only delay the heartbeats behind them. */
+const MAX_IN_FLIGHT = 5
+
+interface Turn<Commit> {
+  readonly partitions: Set<string>
+  /** The commits that share the request, or null if it belongs to one caller. */
+  readonly commits: Commit[] | null
+  /** Never rejects. */
+  readonly send: () => Promise<void>
+}
+
+/**
+ * Orders and merges commits. A partition is in only one request at a time, so that the retry of an older offset never
+ * overwrites a newer one. Commits of other partitions need not wait for that request. Whatever does wait shares the
+ * next one, so the requests grow when the coordinator is slow, and their number does not.
+ */
+export class CommitQueue<Commit> {
+  private readonly send: (commits: readonly Commit[]) => Promise<void>
+  private readonly waiting: Turn<Commit>[] = []
+  private readonly busy = new Set<string>()
+  private inFlight = 0
+
+  /** `send` gets commits in the order in which they were added, and never rejects. */
+  constructor(send: (commits: readonly Commit[]) => Promise<void>) {
+    this.send = send
+  }
+
+  /** `partitions` has all that the commit may turn out to include. */
+  merge(partitions: readonly TopicPartition[], commit: Commit): void {
+    const last = this.waiting.at(-1)
+    if (last === undefined || last.commits === null) {
+      const commits = [commit]
+      return this.add(partitions, commits, () => this.send(commits))
+    }
+    last.commits.push(commit)
+    for (const partition of partitions) last.partitions.add(partitionName(partition))
+  }
+
+  /** Gives a request that cannot be merged its place in the order, and settles as it does. */
+  alone<T>(partitions: readonly TopicPartition[], send: () => Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => this.add(partitions, null, () => send().then(resolve, reject)))
+  }
+
+  private add(partitions: readonly TopicPartition[], commits: Commit[] | null, send: () => Promise<void>): void {
+    this.waiting.push({ partitions: new Set(partitions.map(partitionName)), commits, send })
+    void Promise.resolve().then(() => this.dispatch())
+  }
+
+  private dispatch(): void {
+    while (this.inFlight < MAX_IN_FLIGHT) {
+      const [turn] = this.waiting
+      if (turn === undefined || [...turn.partitions].some((name) => this.busy.has(name))) return
+      this.waiting.shift()
+      void this.run(turn)
+    }
+  }
+
+  private async run({ partitions, send }: Turn<Commit>): Promise<void> {
+    this.inFlight++
+    for (const name of partitions) this.busy.add(name)
+    await send()
+    for (const name of partitions) this.busy.delete(name)
+    this.inFlight--
+    this.dispatch()
+  }
+}
