@@ -16,8 +16,9 @@ import type { TopicPartition } from '../../records/topic-partition.ts'
 import { sleep } from '../../world.ts'
 import type { GroupSettings } from '../options.ts'
 import type { ReconcileStep } from './assignment-reconciler.ts'
-import { ASSIGNORS, type SharedWork } from './assignors.ts'
-import { runAssignor } from './custom-assignors.ts'
+import type { SharedWork } from './assignors.ts'
+import { GroupLeader } from './group-leader.ts'
+import { isAssignmentOutdated } from './inherited-assignment.ts'
 import {
   responseTimeoutMs,
   type MemberIdentity,
@@ -27,8 +28,7 @@ import {
   leaveWithTimeout,
 } from './membership.ts'
 import { withTopicNames } from './subscribed-topics.ts'
-import { decodeAssignment, encodeAssignment, encodeSubscription } from './subscription-messages.ts'
-import { Subscriptions } from './subscriptions.ts'
+import { decodeAssignment, encodeSubscription } from './subscription-messages.ts'
 import { TopicPartitions } from './topic-partitions.ts'
 import { WakeUp } from './wake-up.ts'
 
@@ -44,14 +44,6 @@ export interface ClassicDeps extends MembershipDeps {
   readonly mayJoin?: () => boolean
   /** Never throws. */
   readonly onMembership?: ((event: MembershipEvent) => void) | undefined
-}
-
-/** The topics of all members, which need not be those of the leader. */
-interface AssignmentSnapshot {
-  readonly topics: readonly string[]
-  readonly partitions: string
-  /** The partition counts in the cached metadata. A custom assignor may go by these, and so leave out a topic that is missing for a moment. */
-  readonly cachedCounts: readonly (readonly [topic: string, count: number])[]
 }
 
 export type ClassicSettings = Pick<
@@ -85,9 +77,7 @@ export class ClassicProtocolMember implements Membership {
   private hasJoined = false
   /** Why this member rejoins, for the broker logs (KIP-800); null if the group requested it. */
   private reason: string | null = null
-  /** What this member assigned as the leader: the group rebalances when partition counts change. Null for the other members. */
-  private assignmentSnapshot: AssignmentSnapshot | null = null
-  private readonly subscriptions: Subscriptions
+  private readonly leader: GroupLeader
   private loop: Promise<void> = Promise.resolve()
   /** Settles when the group has responded to the request for a member id. */
   private idRequest: Promise<unknown> = Promise.resolve()
@@ -97,7 +87,7 @@ export class ClassicProtocolMember implements Membership {
     this.wakeUp = new WakeUp(deps.cluster.world)
     this.work = deps.work ?? new TopicPartitions(deps.cluster)
     this.settings = settings
-    this.subscriptions = new Subscriptions(deps.cluster.world, settings.group)
+    this.leader = new GroupLeader(deps.cluster, this.work, settings)
     this.topics = topics
     this.sessionMs = Math.min(settings.sessionTimeoutMs, settings.rebalanceTimeoutMs)
     this.heartbeatMs = Math.min(settings.heartbeatIntervalMs ?? 3_000, this.sessionMs / 3)
@@ -193,7 +183,7 @@ export class ClassicProtocolMember implements Membership {
     const response = await this.sendHeartbeat()
     if (!this.rejoinOnError(response)) this.notify('heartbeat')
     if (reactionTo(response.errorCode) !== 'join') this.deps.session.confirmed(response.sentMs, this.sessionMs)
-    if (this.assignmentSnapshot !== null) this.checkPartitions(this.assignmentSnapshot)
+    if (this.leader.havePartitionsChanged()) this.requestRejoin('the number of partitions of a topic has changed')
   }
 
   private async sendHeartbeat(): Promise<ErrorFields & { readonly sentMs: number }> {
@@ -220,19 +210,6 @@ export class ClassicProtocolMember implements Membership {
     }
   }
 
-  /** The leader discovers new partitions and topics. The result takes effect at the next heartbeat. */
-  private checkPartitions({ topics, partitions, cachedCounts }: AssignmentSnapshot): void {
-    const hasGrown = cachedCounts.some(([topic, count]) => this.cachedCount(topic) > count)
-    if (hasGrown || partitions !== this.partitionsFingerprint(topics))
-      return this.requestRejoin('the number of partitions of a topic has changed')
-    const old = topics.filter((topic) => this.work.isStale(topic))
-    if (old.length > 0) this.work.refresh(old).catch(() => undefined)
-  }
-
-  private cachedCount(topic: string): number {
-    return this.deps.cluster.cachedTopic(topic)?.partitions.length ?? 0
-  }
-
   private async join(): Promise<void> {
     this.rejoinNeeded = false
     const { reconciler } = this.deps
@@ -242,6 +219,7 @@ export class ClassicProtocolMember implements Membership {
     if (assignor !== 'cooperative-sticky' && reconciler.owned.length > 0) return reconciler.setTarget([])
     // The leader may immediately reassign what this member does not list as owned.
     reconciler.cancelPendingStarts()
+    const mayInherit = this.settings.instanceId !== null && !this.hasJoined
     const joining = new AbortController()
     void this.heartbeatUntil(joining.signal)
     try {
@@ -256,6 +234,8 @@ export class ClassicProtocolMember implements Membership {
       this.hasJoined = true
       this.work.assigned(userData)
       this.completeJoin(joined, partitions)
+      if (mayInherit && (joined.skipAssignment || joined.leader !== joined.memberId))
+        void this.checkInherited(partitions)
     } catch (error) {
       this.rejoinNeeded = true
       throw error
@@ -264,15 +244,23 @@ export class ClassicProtocolMember implements Membership {
     }
   }
 
+  private async checkInherited(assignment: readonly TopicPartition[]): Promise<void> {
+    const { generation, topics } = this
+    const isOutdated = await isAssignmentOutdated(this.deps, { group: this.settings.group, topics, assignment })
+    if (isOutdated && this.isStable && generation === this.generation)
+      this.requestRejoin('the assignment from before the restart does not match the topics')
+  }
+
   private completeJoin(
     { leader: leaderId, protocolName }: JoinGroupResponse,
     assignment: readonly TopicPartition[],
   ): void {
     const { memberId, generation } = this
-    // The assignors of kafkajs deal the leader's topics to all members, whatever these subscribe to.
-    const subscribed = typeof this.settings.assignor === 'string' ? null : new Set(this.topics)
+    // The assignors of kafkajs deal the leader's topics to all members, whatever these subscribe to. A static
+    // member can get the topics that it read before its restart.
+    const subscribed = new Set(this.topics)
     this.isStable = true
-    this.deps.reconciler.setTarget(assignment.filter(({ topic }) => subscribed?.has(topic) ?? true))
+    this.deps.reconciler.setTarget(assignment.filter(({ topic }) => subscribed.has(topic)))
     this.deps.onMembership?.({
       type: 'joined',
       memberId,
@@ -330,8 +318,8 @@ export class ClassicProtocolMember implements Membership {
     this.memberId = joined.memberId
     this.generation = joined.generationId
     const isLeader = joined.leader === joined.memberId
-    if (!isLeader) this.assignmentSnapshot = null
-    const assignments = isLeader ? await this.performAssignment(joined) : []
+    if (!isLeader) this.leader.resign()
+    const assignments = isLeader ? await this.leader.assign(joined, this.topics) : []
     const request = {
       groupId,
       generationId: this.generation,
@@ -346,49 +334,6 @@ export class ClassicProtocolMember implements Membership {
       timeoutMs: rebalanceTimeoutMs + responseTimeoutMs(this.deps.cluster),
       signal,
     })
-  }
-
-  /** The leader assigns the partitions of all topics to the members. A leader that has restarted as a static member keeps the current assignment. */
-  private async performAssignment({
-    members,
-    skipAssignment,
-    protocolName,
-  }: JoinGroupResponse): Promise<{ memberId: string; assignment: Uint8Array }[]> {
-    const { work } = this
-    const { assignor } = this.settings
-    const isCustom = typeof assignor !== 'string'
-    // Custom assignors write version numbers of their own before the fields of version 0, or an entirely different format.
-    const subscribed = this.subscriptions.read(members, isCustom ? 0 : undefined)
-    const topics = [...new Set([...subscribed.flatMap((member) => member.topics), ...(isCustom ? this.topics : [])])]
-    await work.refresh(
-      topics,
-      subscribed.flatMap(({ owned }) => owned),
-    )
-    const cachedCounts = isCustom ? topics.map((topic) => [topic, this.cachedCount(topic)] as const) : []
-    this.assignmentSnapshot = { topics, partitions: this.partitionsFingerprint(topics), cachedCounts }
-    if (skipAssignment) return []
-    if (isCustom)
-      return runAssignor(assignor, protocolName, {
-        members: subscribed,
-        partitions: new Map(topics.toSorted().map((topic) => [topic, work.listPartitions(topic)])),
-      })
-    const assignments = ASSIGNORS[assignor](subscribed, (topic) => work.listPartitions(topic), work.costOf)
-    const userData = work.groupData(subscribed, assignments)
-    return Array.from(assignments, ([memberId, partitions]) => ({
-      memberId,
-      assignment: encodeAssignment({ partitions, userData }),
-    }))
-  }
-
-  /**
-   * A fingerprint of the partitions of these topics. The count and the last one of each are enough: partitions are numbered from 0 on without gaps, apart
-   * from some that only their members know.
-   */
-  private partitionsFingerprint(topics: readonly string[]): string {
-    return topics
-      .map((topic) => this.work.listPartitions(topic))
-      .map((parts) => `${parts.length}/${parts.at(-1)}`)
-      .join()
   }
 }
 

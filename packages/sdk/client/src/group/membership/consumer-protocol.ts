@@ -153,7 +153,7 @@ export class ConsumerProtocolMember implements Membership {
   }
 
   private async sendHeartbeat(epoch: number, signal: AbortSignal): Promise<ConsumerGroupHeartbeatResponse> {
-    const request = (): ConsumerGroupHeartbeatRequest => this.request(epoch)
+    const request = (version: number): ConsumerGroupHeartbeatRequest => this.request(epoch, version)
     const sent = (pending: Promise<ConsumerGroupHeartbeatResponse>): void => {
       if (epoch === JOIN) void this.joining(pending)
     }
@@ -175,7 +175,7 @@ export class ConsumerProtocolMember implements Membership {
    * Contains only what has changed, but everything if the last response was lost: it may have carried an assignment, which the coordinator resends only for
    * a full request.
    */
-  private request(epoch: number): ConsumerGroupHeartbeatRequest {
+  private request(epoch: number, version: number): ConsumerGroupHeartbeatRequest {
     const { group: groupId, instanceId, rebalanceTimeoutMs } = this.settings
     const { owned } = this.deps.reconciler
     const current = { topics: JSON.stringify(this.topics), owned: JSON.stringify(this.byId(owned)) }
@@ -191,7 +191,8 @@ export class ConsumerProtocolMember implements Membership {
       rackId: null,
       rebalanceTimeoutMs: isFullRequest ? timerMs(rebalanceTimeoutMs) : -1,
       subscribedTopicNames: before?.topics === current.topics ? null : [...this.topics],
-      subscribedTopicRegex: null,
+      // Apache Kafka would keep the pattern of another client that had this instance ID, and assign its topics.
+      subscribedTopicRegex: epoch === JOIN && instanceId !== null && version >= 1 ? '' : null,
       serverAssignor: null,
       topicPartitions: before?.owned === current.owned ? null : this.byId(owned),
     }

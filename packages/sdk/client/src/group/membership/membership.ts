@@ -27,7 +27,7 @@ export type MembershipEvent = { readonly memberId: string; readonly generation: 
       readonly leaderId: string
       /** The name of the assignor that the group has chosen. */
       readonly assignor: string
-      /** All that the leader has assigned. With a custom assignor, topics that this member does not subscribe to are listed, but not read. */
+      /** All that the leader has assigned. Topics outside this member's subscription are listed, but not read. */
       readonly assignment: readonly TopicPartition[]
     }
 )

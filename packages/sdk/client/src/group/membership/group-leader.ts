@@ -1,0 +1,95 @@
+import type { JoinGroupResponse } from '@millrace/protocol'
+import type { Cluster } from '../../cluster/cluster.ts'
+import type { GroupSettings } from '../options.ts'
+import { ASSIGNORS, type SharedWork } from './assignors.ts'
+import { runAssignor } from './custom-assignors.ts'
+import { encodeAssignment } from './subscription-messages.ts'
+import { Subscriptions } from './subscriptions.ts'
+
+/** The topics of all members, which need not be those of the leader. */
+interface AssignmentSnapshot {
+  readonly topics: readonly string[]
+  readonly partitions: string
+  /**
+   * The partition counts in the cached metadata. A custom assignor may go by these, and so leave out a topic that is
+   * missing for a moment.
+   */
+  readonly cachedCounts: readonly (readonly [topic: string, count: number])[]
+}
+
+/** The duties of the member that leads a classic group: it assigns the partitions, and watches for new ones. */
+export class GroupLeader {
+  private readonly cluster: Cluster
+  private readonly work: SharedWork
+  private readonly assignor: GroupSettings['assignor']
+  private readonly subscriptions: Subscriptions
+  /** What this member has assigned, or null if another member leads the group. */
+  private assignmentSnapshot: AssignmentSnapshot | null = null
+
+  constructor(cluster: Cluster, work: SharedWork, { group, assignor }: Pick<GroupSettings, 'group' | 'assignor'>) {
+    this.cluster = cluster
+    this.work = work
+    this.assignor = assignor
+    this.subscriptions = new Subscriptions(cluster.world, group)
+  }
+
+  resign(): void {
+    this.assignmentSnapshot = null
+  }
+
+  /** Whether the group has to rebalance. It also refreshes stale metadata, which takes effect at a later call. */
+  havePartitionsChanged(): boolean {
+    if (this.assignmentSnapshot === null) return false
+    const { topics, partitions, cachedCounts } = this.assignmentSnapshot
+    const hasGrown = cachedCounts.some(([topic, count]) => this.cachedCount(topic) > count)
+    if (hasGrown || partitions !== this.partitionsFingerprint(topics)) return true
+    const old = topics.filter((topic) => this.work.isStale(topic))
+    if (old.length > 0) this.work.refresh(old).catch(() => undefined)
+    return false
+  }
+
+  /** Assigns the partitions of all topics. A leader that has restarted as a static member keeps the assignment. */
+  async assign(
+    { members, skipAssignment, protocolName }: JoinGroupResponse,
+    ownTopics: readonly string[],
+  ): Promise<{ memberId: string; assignment: Uint8Array }[]> {
+    const { work, assignor } = this
+    const isCustom = typeof assignor !== 'string'
+    // Custom assignors write version numbers of their own before the fields of version 0, or another format.
+    const subscribed = this.subscriptions.read(members, isCustom ? 0 : undefined)
+    const topics = [...new Set([...subscribed.flatMap((member) => member.topics), ...(isCustom ? ownTopics : [])])]
+    await work.refresh(
+      topics,
+      subscribed.flatMap(({ owned }) => owned),
+    )
+    const cachedCounts = isCustom ? topics.map((topic) => [topic, this.cachedCount(topic)] as const) : []
+    this.assignmentSnapshot = { topics, partitions: this.partitionsFingerprint(topics), cachedCounts }
+    if (skipAssignment) return []
+    if (isCustom)
+      return runAssignor(assignor, protocolName, {
+        members: subscribed,
+        partitions: new Map(topics.toSorted().map((topic) => [topic, work.listPartitions(topic)])),
+      })
+    const assignments = ASSIGNORS[assignor](subscribed, (topic) => work.listPartitions(topic), work.costOf)
+    const userData = work.groupData(subscribed, assignments)
+    return Array.from(assignments, ([memberId, partitions]) => ({
+      memberId,
+      assignment: encodeAssignment({ partitions, userData }),
+    }))
+  }
+
+  /**
+   * A fingerprint of the partitions of these topics. The count and the last one of each are enough: partitions are
+   * numbered from 0 on without gaps, apart from some that only their members know.
+   */
+  private partitionsFingerprint(topics: readonly string[]): string {
+    return topics
+      .map((topic) => this.work.listPartitions(topic))
+      .map((parts) => `${parts.length}/${parts.at(-1)}`)
+      .join()
+  }
+
+  private cachedCount(topic: string): number {
+    return this.cluster.cachedTopic(topic)?.partitions.length ?? 0
+  }
+}

@@ -1,0 +1,56 @@
+import { DescribeGroupsApi } from '@millrace/protocol'
+import { checkResponse } from '../../cluster/check-response.ts'
+import type { Connection } from '../../cluster/connection.ts'
+import { partitionName, type TopicPartition } from '../../records/topic-partition.ts'
+import type { MembershipDeps } from './membership.ts'
+import { decodeAssignment, decodeSubscription } from './subscription-messages.ts'
+
+interface RestartedMember {
+  readonly group: string
+  readonly topics: readonly string[]
+  readonly assignment: readonly TopicPartition[]
+}
+
+/**
+ * Whether a static member of a classic group has to rejoin after its restart. Apache Kafka returns the previous
+ * assignment without a rebalance, even if the member now has other topics, or partitions were added or revoked
+ * meanwhile. Nobody would ever read those partitions. Resolves with true if the group cannot be checked.
+ */
+export async function isAssignmentOutdated(
+  { cluster, coordinators, signal }: MembershipDeps,
+  { group, topics, assignment }: RestartedMember,
+): Promise<boolean> {
+  if (assignment.some(({ topic }) => !topics.includes(topic))) return true
+  try {
+    const query = (connection: Connection): Promise<readonly DescribedMember[]> => stableMembers(connection, group)
+    const members = await coordinators.queryOne(group, query, cluster.retryPolicy(signal))
+    const subscribed = [...new Set(members.flatMap((member) => member.topics))]
+    const covered = new Set(members.flatMap(({ partitions }) => partitions.map(partitionName)))
+    await cluster.update(subscribed)
+    return subscribed.some((topic) =>
+      cluster.cachedTopic(topic)?.partitions.some(({ partition }) => !covered.has(partitionName({ topic, partition }))),
+    )
+  } catch {
+    return true
+  }
+}
+
+interface DescribedMember {
+  readonly topics: readonly string[]
+  /** The assigned partitions, and those that the member is revoking, after which it starts a rebalance itself. */
+  readonly partitions: readonly TopicPartition[]
+}
+
+/** Resolves with no members if the group is already rebalancing. */
+async function stableMembers(connection: Connection, groupId: string): Promise<readonly DescribedMember[]> {
+  const { groups } = await connection.send(DescribeGroupsApi, { groups: [groupId], includeAuthorizedOperations: false })
+  const [group] = groups
+  checkResponse(group, `group ${groupId}`)
+  if (group?.groupState !== 'Stable') return []
+  // Custom assignors write version numbers of their own before the fields of version 0.
+  const maxVersion = group.protocolData === 'cooperative-sticky' ? undefined : 0
+  return group.members.map(({ memberMetadata, memberAssignment }) => {
+    const { topics, owned } = decodeSubscription(memberMetadata, maxVersion)
+    return { topics, partitions: [...decodeAssignment(memberAssignment).partitions, ...owned] }
+  })
+}
