@@ -51,6 +51,30 @@ function join(
 }
 
 describe('a work group', () => {
+  it.each(['start', 'stop'])('gives the parts of a member whose %s has thrown to the others', async (callback) => {
+    const events: string[] = []
+    const call = (name: string): void => {
+      events.push(name)
+      if (name === callback) throw new Error('too many open files')
+    }
+    await using failing = members.workGroup({
+      group: callback,
+      sessionTimeoutMs: 300_000,
+      countOf: () => 2,
+      start: () => call('start'),
+      stop: async () => call('stop'),
+      drop: (parts) => call(`drop ${parts.length}`),
+      onFailed: ({ message }) => call(message),
+    })
+    failing.share(['a'])
+    await expect.poll(() => events).toContain('start')
+    const other = join(callback, new Set(), { a: 2 })
+    other.group.share(['a'])
+    await expect.poll(() => other.parts.size).toBe(2)
+    expect(events.slice(-3)).toEqual([callback, 'too many open files', 'drop 2'])
+    await other.group.close()
+  })
+
   it('gives each part to one member, and moves parts when members come and go', async () => {
     const running = new Set<string>()
     const counts = { a: 3, b: 1 }

@@ -43,7 +43,10 @@ export interface WorkGroupOptions {
     members: readonly WorkGroupMember[],
     own: { readonly memberId: string; readonly generation: number },
   ) => void
-  /** The member has stopped with this error, for example because the group has members of another type. */
+  /**
+   * The member has stopped with this error, for example because `start` or `stop` has thrown, or the group has members
+   * of another type. It then drops its parts and leaves the group. Call `close` here to stop them in order instead.
+   */
   readonly onFailed?: (error: Error) => void
   /** The member was closed, also if that happened because its client was. */
   readonly onClosed?: () => void

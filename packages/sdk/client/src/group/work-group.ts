@@ -75,10 +75,7 @@ export class WorkGroup implements AsyncDisposable {
       },
       onRebalance: () => undefined,
       onStep: (step) => this.member.onReconcileStep(step),
-      fail: (error) => {
-        this.hasFailed = true
-        given.onFailed(error)
-      },
+      fail: (error) => this.fail(error),
     })
     const { group, sessionTimeoutMs, rebalanceTimeoutMs } = given
     this.watch = new HeartbeatWatch({
@@ -198,6 +195,21 @@ export class WorkGroup implements AsyncDisposable {
       await end
     } finally {
       for (const part of parts) this.stopping.delete(part)
+    }
+  }
+
+  /** Gives the parts to the other members, unless `onFailed` closes this one, which stops them in order instead. */
+  private fail(error: Error): void {
+    this.hasFailed = true
+    try {
+      this.options.onFailed(error)
+    } finally {
+      if (this.closed === null) {
+        this.endMembership()
+        this.reconciler.loseAll()
+        this.lost()
+        void this.member.leave()
+      }
     }
   }
 
