@@ -107,6 +107,28 @@ describe.concurrent('a consumer', { timeout: 60_000 }, () => {
     expect(messages).toEqual(timestamps.map((timestamp, offset) => [String(offset), String(timestamp), 'x']))
   })
 
+  test('a crash lets the batches of other partitions finish, so that none of their messages is skipped', async () => {
+    const topic = await newTopic(3, 2)
+    const { consumer, events, seen } = await member(topic)
+    const [started, failed] = [Promise.withResolvers<() => boolean>(), Promise.withResolvers<void>()]
+    await consumer.run({
+      partitionsConsumedConcurrently: 2,
+      async eachBatch({ batch, isRunning }) {
+        if (batch.partition === 0) {
+          await started.promise
+          setImmediate(failed.resolve)
+          throw new TypeError('a bug in the handler')
+        }
+        started.resolve(isRunning)
+        await failed.promise
+        for (const { offset } of batch.messages) if (isRunning()) seen.push(Number(offset))
+      },
+    })
+    await eventually(() => expect(events).toContain('CRASH'))
+    expect(seen).toEqual([0, 1, 2])
+    expect((await started.promise)()).toBe(false)
+  })
+
   test('retries each message anew, restarts when the retries run out, and stops at a TypeError', async () => {
     const topic = await newTopic(4)
     const { consumer, events, seen, eachMessage } = await member(topic, {

@@ -15,6 +15,8 @@ export interface HandlerDeps {
   readonly commits: Commits
   readonly controls: PartitionControls
   readonly heartbeat: (batch: PartitionBatch) => Promise<void>
+  /** Whether the application has called `stop` or `disconnect`. */
+  readonly isStopRequested: () => boolean
 }
 
 /** Passes a batch to the application's handler, and marks what it has resolved. */
@@ -89,7 +91,8 @@ async function callEachBatch(
         else if (offsets || commits.isDue) await commits.commitResolved()
       },
       uncommittedOffsets: () => commits.uncommitted(controls.resolving),
-      isRunning: () => batch.interruption !== 'close',
+      // A crash lets the batch finish. If its handler returned early, `eachBatchAutoResolve` would skip the rest.
+      isRunning: () => batch.interruption !== 'close' || !(hasEnded || deps.isStopRequested()),
       isStale,
     })
   try {

@@ -62,6 +62,7 @@ export class Runner {
   private heartbeatCalls = 0
   private isRebalancing = false
   private isStopping = false
+  private isStopRequested = false
   private failure: Error | null = null
 
   constructor(deps: RunnerDeps, config: ConsumerRunConfig) {
@@ -88,6 +89,7 @@ export class Runner {
       commits,
       controls,
       heartbeat: this.heartbeat,
+      isStopRequested: () => this.isStopRequested,
     }
     this.joined = this.firstJoin.promise
     this.ended = this.run(concurrency)
@@ -106,9 +108,8 @@ export class Runner {
 
   /** Waits for the handlers however long they take, commits and leaves the group. Never rejects. */
   stop(): Promise<void> {
-    this.isStopping = true
-    this.stopping.resolve()
-    return this.consumer.close({ timeoutMs: MAX_TIMER_MS })
+    this.isStopRequested = true
+    return this.close()
   }
 
   /**
@@ -128,6 +129,12 @@ export class Runner {
       groupId: config.groupId,
     })
     await this.autoCommitOrLog()
+  }
+
+  private close(): Promise<void> {
+    this.isStopping = true
+    this.stopping.resolve()
+    return this.consumer.close({ timeoutMs: MAX_TIMER_MS })
   }
 
   private createConsumer(concurrency: number): GroupConsumer {
@@ -168,7 +175,7 @@ export class Runner {
   /** An error during a shutdown is not a crash: the message is delivered again at the next start. */
   private readonly fail = (error: unknown): void => {
     if (!this.isStopping) this.failure = this.deps.session.failure(error ?? new Error(String(error)))
-    void this.stop()
+    void this.close()
   }
 
   /** The client sends the heartbeats itself, if the event loop gets a turn. Applications also call this long after the batch has ended. */
