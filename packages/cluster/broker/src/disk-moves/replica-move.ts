@@ -11,7 +11,7 @@ import type { CopyThrottle } from './copy-throttle.ts'
 /** The replica is suspended when the copy lacks at most this much, or when a pass was so short that the next one will be, too. */
 const LAST_PASS_BYTES = 1 << 20
 const SHORT_PASS = { us: 500_000, missingBytes: 64 << 20 }
-/** If the last pass takes longer, the replica returns to its old log. */
+/** If the last pass takes longer, the move fails. Each retry would take the replica out of service for as long again. */
 const LAST_PASS_TIMEOUT_US = 10_000_000
 const RETRY_US = 1_000_000
 /** A copy catches up within this multiple of the log's size, unless the log is written at over 75% of the rate of the copy. */
@@ -171,7 +171,8 @@ export class ReplicaMove implements SlotMove {
     const highWatermark = slot.replica?.machine.highWatermark ?? source.log.highWatermark
     this.phase = 'finishing'
     replicaSet.suspend(slot)
-    this.after(LAST_PASS_TIMEOUT_US, () => this.abort({ kind: 'interrupted', reason: 'a disk is too slow' }))
+    const reason = 'a disk is too slow (request the move again when it is less busy)'
+    this.after(LAST_PASS_TIMEOUT_US, () => this.abort({ kind: 'failed', reason }))
     directories.withName(target, source.log, (released) =>
       copy.finish(highWatermark, (error, log) => {
         if (error === null) this.finished({ directory: target, log })
@@ -202,7 +203,9 @@ export class ReplicaMove implements SlotMove {
   private failed(error: IoError): void {
     const { slot, source, target } = this
     const isReplaced = slot.found !== source || slot.phase !== 'serving'
-    const isTargetBroken = (error.code === 'EIO' || error.code === 'EROFS') && error.path.startsWith(`${target.path}/`)
+    // The source disk may be mounted below the target.
+    const isOfTarget = error.path.startsWith(`${target.path}/`) && !`${error.path}/`.startsWith(`${source.log.dir}/`)
+    const isTargetBroken = (error.code === 'EIO' || error.code === 'EROFS') && isOfTarget
     this.abort({ kind: isTransient(error) || isReplaced ? 'interrupted' : 'failed', reason: error.message })
     if (isTargetBroken) this.deps.directories.fail(target, error)
   }

@@ -235,7 +235,8 @@ export class FollowerStream {
     if (this.newest.get(replica) === session) this.drop(replica)
   }
 
-  private drop(replica: BrokerReplica): void {
+  /** Ends the replica's session without telling the leader. */
+  drop(replica: BrokerReplica): void {
     const session = this.newest.get(replica)
     if (session === undefined) return
     this.newest.delete(replica)

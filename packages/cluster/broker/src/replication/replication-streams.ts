@@ -201,7 +201,10 @@ export class ReplicationStreams {
     const entry = this.leaders.get(leader)
     if (entry === undefined) return
     assert(entry.followers > 0, 'a stream is released more often than it was retained')
-    entry.stream.forget(replica)
+    // An Unfollow removes a replica from the ISR. One that switches disks stays in it, and is back in the next epoch.
+    const isSwitching = this.deps.slots.get(replica.topicId, replica.partition)?.move?.isSwitching === true
+    if (isSwitching) entry.stream.drop(replica)
+    else entry.stream.forget(replica)
     if (--entry.followers > 0) return
     this.hasUnused = true
     this.env.schedule()

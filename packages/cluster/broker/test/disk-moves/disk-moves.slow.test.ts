@@ -5,6 +5,7 @@ import { configRecord } from '../../../metadata/src/snapshot.ts'
 import type { ReplicaSlice } from '../../src/index.ts'
 import { batchOf, SETTINGS } from '../cluster.ts'
 import { VirtualCluster } from '../virtual-cluster.ts'
+import { VirtualPartition } from '../virtual-partition.ts'
 
 const RATE = 'replica.alter.log.dirs.io.max.bytes.per.second'
 const MORE = { path: '/more', directoryId: 'AAAAAAAAAAAAAAAAAAAABQ' }
@@ -172,6 +173,51 @@ it('a move that is cancelled while the controller decides ends in the source', a
   cluster.controller.force('t', {})
   expect(await settled()).toEqual(['/data'])
   await write(1)
+})
+
+it('a disk that is too slow for the last pass suspends the replica only once', async () => {
+  const { cluster, move, settled } = await started('slow target')
+  const { leaderEpoch } = cluster.controller.partition('t')
+  cluster.hardware(1).storage.setPersistentFault({ affects: (path) => path.startsWith('/more'), extraUs: 400_000 })
+  await move('/more')
+  await cluster.pass(120_000)
+  expect([await settled(), cluster.controller.partition('t').leaderEpoch]).toEqual([['/data'], leaderEpoch + 1])
+  expect(cluster.log.lines.map(({ event }) => event).join()).toContain('a disk is too slow')
+})
+
+it('a bad sector in a source that is mounted below the target leaves the target online', async () => {
+  const { cluster, move, settled, restart } = await started('nested')
+  await restart([{ ...MORE, path: '/data/inner' }])
+  await move('/data/inner')
+  await settled()
+  expect(cluster.hardware(1).storage.corrupt('/data/inner/t-0/00000000000000000000.log', 'unreadable')).toBe(true)
+  await move('/data')
+  await cluster.pass(3_000)
+  expect(cluster.directories(1)[0]).toMatchObject({ path: '/data', state: 'online' })
+})
+
+it('writes wait for followers that switch disks, and are not rejected for min.insync.replicas', async () => {
+  const partition = await VirtualPartition.created('followers', { 'min.insync.replicas': '3' })
+  const { cluster } = partition
+  await cluster.topic('other', [[1, 2]])
+  for (const id of [2, 3]) {
+    await cluster.stop(id)
+    cluster.moreLogDirs = [{ ...MORE, directoryId: `AAAAAAAAAAAAAAAAAAA${id}BQ` }]
+    cluster.start(id)
+    await partition.inSync()
+  }
+  await cluster.until(() => cluster.named(1, 't').machine.enoughReplicas)
+  const errors: ErrorCode[] = []
+  for (const id of [2, 3]) {
+    cluster.broker(id).context.logDirMoves.alter([{ topic: 't', partition: 0, path: '/more' }], () => {})
+    for (let write = 0; write < 300; write++) {
+      cluster.named(1, 't').produced.append(batchOf(['a']), -1, (error) => errors.push(error))
+      await cluster.pass(5)
+    }
+    expect(partition.replica(id)?.directory.path).toBe('/more')
+  }
+  await cluster.pass(1_000)
+  expect([errors.length, ...new Set(errors)]).toEqual([600, ErrorCode.NONE])
 })
 
 it('a replica that arrives later gets the requested directory', async () => {
