@@ -329,6 +329,10 @@ export interface Groups {
   partitionOf(groupId: string): number
   /** The partition whose leader coordinates the group. Null if `__consumer_offsets` doesn't exist; then it is being created. */
   coordinatorPartition(groupId: string): PartitionImage | null
+  /** Whether this broker is just beginning to coordinate the group, or any group for null. A request may wait for that. */
+  isStarting(groupId: string | null): boolean
+  /** Has `__share_group_state` created unless it exists, and returns whether it does. */
+  prepareShareState(): boolean
   /** The groups of this broker with these states and types; COORDINATOR_LOAD_IN_PROGRESS while any partition is being loaded. */
   list(states: readonly string[], types: readonly string[]): ListedGroups | ErrorCode
   /**

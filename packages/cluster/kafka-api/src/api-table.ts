@@ -142,6 +142,7 @@ import {
   updateFeaturesError,
 } from './controller/error-responses.ts'
 import { type ErrorResponse, forwardToController } from './controller/forwarding.ts'
+import { afterStartOf } from './connections/coordinator-wait.ts'
 import { groupHeartbeatAccess } from './groups/heartbeats.ts'
 import { awaitingNewPartitions, indexedPartitions } from './cluster/new-partitions.ts'
 import type { Handler } from './handler-deps.ts'
@@ -176,7 +177,7 @@ export const API_TABLE: readonly ServedApi[] = [
   served(LeaveGroupApi, [0, 5], leaveGroupAccess, leaveGroup),
   served(SyncGroupApi, [0, 5], syncGroupAccess, syncGroup),
   served(DescribeGroupsApi, [0, 6], describeGroupsAccess, describeGroups),
-  served(ListGroupsApi, [0, 5], listGroupsAccess, listGroups),
+  served(ListGroupsApi, [0, 5], listGroupsAccess, afterStartOf('groups', listGroups)),
   served(SaslHandshakeApi, [0, 1], allowAll, saslHandshake),
   served(ApiVersionsApi, [0, 4], allowAll, apiVersions),
   forwarded(CreateTopicsApi, [2, 7], createTopicsAccess, createTopicsError),
@@ -234,8 +235,13 @@ export const API_TABLE: readonly ServedApi[] = [
   served(DescribeClusterApi, [0, 2], describeClusterAccess, describeCluster),
   served(DescribeProducersApi, [0, 0], describeProducersAccess, describeProducers),
   forwarded(UnregisterBrokerApi, [0, 0], onCluster(Operation.ALTER, topLevelError), topLevelError),
-  served(DescribeTransactionsApi, [0, 0], describeTransactionsAccess, describeTransactions),
-  served(ListTransactionsApi, [0, 2], listTransactionsAccess, listTransactions),
+  served(
+    DescribeTransactionsApi,
+    [0, 0],
+    describeTransactionsAccess,
+    afterStartOf('transactions', describeTransactions),
+  ),
+  served(ListTransactionsApi, [0, 2], listTransactionsAccess, afterStartOf('transactions', listTransactions)),
   served(ConsumerGroupHeartbeatApi, [0, 1], groupHeartbeatAccess, consumerGroupHeartbeat),
   served(ConsumerGroupDescribeApi, [0, 1], consumerGroupDescribeAccess, consumerGroupDescribe),
   served(ListConfigResourcesApi, [0, 1], listConfigResourcesAccess, listConfigResources),

@@ -46,6 +46,8 @@ export class FakeController implements ControllerLink {
 
 /** A broker that coordinates no groups. */
 const NO_GROUPS: Groups = {
+  isStarting: () => false,
+  prepareShareState: () => true,
   submit: ({ failed }) => {
     failed(ErrorCode.NOT_COORDINATOR)
     return () => {}

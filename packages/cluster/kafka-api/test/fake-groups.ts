@@ -13,6 +13,8 @@ export class FakeGroups implements Groups {
   listed: ListedGroups | ErrorCode = []
   error: ErrorCode = ErrorCode.NONE
   dropped = 0
+  starting = false
+  hasShareState = true
   /** What this broker knows about every group. */
   group: GroupView | null = null
 
@@ -24,6 +26,14 @@ export class FakeGroups implements Groups {
 
   submitInTransaction<R>(question: GroupCall<R>): () => void {
     return this.submit(question)
+  }
+
+  isStarting(): boolean {
+    return this.starting
+  }
+
+  prepareShareState(): boolean {
+    return this.hasShareState
   }
 
   partitionOf(): number {

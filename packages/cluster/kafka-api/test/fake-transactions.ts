@@ -15,6 +15,10 @@ export class FakeTransactions implements Transactions {
   listed: readonly TransactionView[] | ErrorCode = []
   readonly markers: WriteTxnMarkersRequest[] = []
 
+  isStarting(): boolean {
+    return false
+  }
+
   submit<R>(question: TransactionCall<R>): () => void {
     if (this.error === ErrorCode.NONE) this.asked.push(question.request((response) => question.completed(response)))
     else question.failed(this.error)

@@ -27,6 +27,7 @@ export async function producerIn(cluster: VirtualCluster, leader: number) {
   const batch = batchOf(['a'], undefined, { producerId, producerEpoch, baseSequence: 0, transactional: true })
   const end = { transactionalId, producerId, producerEpoch, commit: true, raisesEpoch: true }
   return {
+    init,
     write: (broker: number) =>
       cluster.answer<ErrorCode>((completed) =>
         cluster.named(broker, 't').transactions.append(batch, -1, completed, { transactionalId, raisesEpoch: true }),

@@ -15,6 +15,7 @@ export function shareGroupHeartbeat(
   const heartbeat = { ...request, topicNames, clientId: exchange.clientId ?? '', clientHost: clientHost(exchange) }
   const coordinatorRequest = {
     groupId: request.groupId,
+    needsShareState: request.memberEpoch === 0,
     retainedBytes: subscriptionBytes(topicNames),
     request: (reply: ShareHeartbeat['reply']): ShareHeartbeat => ({ kind: 'shareHeartbeat', ...heartbeat, reply }),
     toResponse: heartbeatResponse,

@@ -37,6 +37,7 @@ export function alterShareGroupOffsets(
   }))
   const coordinatorRequest = {
     groupId,
+    needsShareState: true,
     request: (reply: ResetShareOffsets['reply']): ResetShareOffsets => ({
       kind: 'resetShareOffsets',
       groupId,

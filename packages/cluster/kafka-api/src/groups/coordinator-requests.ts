@@ -1,15 +1,21 @@
 import { ErrorCode } from '@millrace/base'
 import type { GroupRequest, Reply } from '@millrace/groups'
+import { whenCoordinatorStarted } from '../connections/coordinator-wait.ts'
 import { ResponseSize } from '../connections/response-size.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { forEachSliced } from '../connections/time-slicing.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
+
+/** A request waits only for the coordinators of its first groups, so that each check is cheap. */
+const MAX_AWAITED_GROUPS = 100
 
 /** A request to the coordinator of one group, and how its outcome becomes a (part of the) response to the client. */
 export interface CoordinatorRequest<R, Result> {
   readonly groupId: string
   /** Wait some seconds while the coordinator loads, instead of failing at once. */
   readonly waitsForLoading?: boolean
+  /** The request may create a share group, so it waits briefly for the creation of `__share_group_state`. */
+  readonly needsShareState?: boolean
   /** How much of the request the coordinator keeps. */
   readonly retainedBytes?: number
   request(reply: Reply<R>): GroupRequest
@@ -98,7 +104,13 @@ export function collectResults<R, Result, Response>(
     exchange.onDisconnect = () => {
       for (const cancel of cancellations) cancel()
     }
-  forEachSliced(exchange, { items: requests, take: submit, done: countDown }, deps.broker.world)
+  const { groups, world } = deps.broker
+  const isStarting = (): boolean =>
+    requests
+      .slice(0, MAX_AWAITED_GROUPS)
+      .some((one) => (one.needsShareState === true && !groups.prepareShareState()) || groups.isStarting(one.groupId))
+  const serve = (): void => forEachSliced(exchange, { items: requests, take: submit, done: countDown }, world)
+  whenCoordinatorStarted(exchange, { isStarting, serve }, world)
 }
 
 /** The address of a client as Kafka writes it: `/127.0.0.1`. */

@@ -1,5 +1,6 @@
 import { ErrorCode, type Reply } from '@millrace/base'
 import type { TransactionRequest } from '@millrace/transactions'
+import { whenCoordinatorStarted } from '../connections/coordinator-wait.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
 
@@ -20,13 +21,17 @@ export function callTransactionCoordinator<R, Response>(
   // The coordinator calls this in a loop over several clients, so an error here must not reach it.
   const respond = (build: () => Response): void => exchange.connection.guard(() => exchange.respond(build()))
   exchange.releaseRequest()
-  const cancel = deps.broker.transactions.submit<R>({
-    transactionalId,
-    request,
-    completed: (response) => respond(() => toResponse(response)),
-    failed: (error) => respond(() => failed(error)),
-  })
-  if (!exchange.finished) exchange.onDisconnect = cancel
+  const { transactions, world } = deps.broker
+  const serve = (): void => {
+    const cancel = transactions.submit<R>({
+      transactionalId,
+      request,
+      completed: (response) => respond(() => toResponse(response)),
+      failed: (error) => respond(() => failed(error)),
+    })
+    if (!exchange.finished) exchange.onDisconnect = cancel
+  }
+  whenCoordinatorStarted(exchange, { isStarting: () => transactions.isStarting(transactionalId), serve }, world)
 }
 
 /** The error for a fenced producer, which versions before `knownSince` do not support. */

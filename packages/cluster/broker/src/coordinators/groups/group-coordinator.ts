@@ -137,6 +137,14 @@ export class GroupCoordinator implements Groups {
     else shard.endTransaction(marker, done)
   }
 
+  isStarting(groupId: string | null): boolean {
+    return this.runtime.isStarting(groupId)
+  }
+
+  prepareShareState(): boolean {
+    return this.host.shareStates.isAvailable()
+  }
+
   partitionOf(groupId: string): number {
     return this.runtime.partitionOf(groupId)
   }

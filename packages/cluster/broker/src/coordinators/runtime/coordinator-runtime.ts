@@ -72,6 +72,13 @@ export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Requ
     return isLeader ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : ErrorCode.NOT_COORDINATOR
   }
 
+  /** Whether the shard of an id, or any shard for null, is about to load or has just begun to. */
+  isStarting(id: string | null): boolean {
+    if (id === null) return this.byPartition.values().some(({ isStarting }) => isStarting)
+    const shard = this.shardFor(id)
+    return typeof shard === 'number' ? shard === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : shard.isStarting
+  }
+
   /** The number of that partition, which is known before the topic exists. */
   partitionOf(id: string): number {
     const { name, partitions } = this.kind.topic

@@ -21,6 +21,8 @@ import type { WorkQueue } from './work-queue.ts'
 
 /** After this time without a failure, the reload backoff is reset. */
 const STABLE_US = 10_000_000
+/** A load that has taken this long may take much longer, so requests no longer hold up their connections for it. */
+const BRIEF_LOAD_US = 2_000_000
 
 /** A request to a coordinator, and who gets the outcome. */
 export interface ShardRequest<Request, R> extends Requester<R> {
@@ -73,6 +75,7 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
   private readonly requests: InFlightRequests
   private readonly deferred: DeferredRequests
   private readonly timer: ShardTimer
+  private readonly createdUs: number
   private phase: 'loading' | 'active' | 'ended' = 'loading'
   /** Set while the shard is active. */
   private current: Machine | null = null
@@ -99,12 +102,17 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
     this.requests = new InFlightRequests(world, host.commitTimeoutMs)
     this.deferred = new DeferredRequests(world)
     this.timer = new ShardTimer(world.timers, this)
+    this.createdUs = world.clock.monotonicUs()
     this.loader.load()
   }
 
   /** The state machine, for reading; null while the shard is not active. */
   get machine(): Machine | null {
     return this.current
+  }
+
+  get isStarting(): boolean {
+    return this.phase === 'loading' && this.host.world.clock.monotonicUs() - this.createdUs < BRIEF_LOAD_US
   }
 
   /** Sends a request about a group or transactional id. Returns a function that drops the request; its outcome is then ignored. */

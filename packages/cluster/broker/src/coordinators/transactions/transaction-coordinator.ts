@@ -25,8 +25,11 @@ export interface TransactionCoordinatorDeps {
   readonly endTransactions: Transactions['writeMarkers']
 }
 
-/** How long a response waits for the commit of its records, as in Kafka. */
-const COMMIT_TIMEOUT_MS = 5_000
+/**
+ * How long a response waits for the commit of its records. A retried InitProducerId writes another record, so no
+ * producer could start on a disk that is slower than this. It is just below the default request timeout of clients.
+ */
+const COMMIT_TIMEOUT_MS = 25_000
 
 /** The transaction coordinator of this broker: the transactional ids in the partitions of `__transaction_state` that it leads. */
 export class TransactionCoordinator implements Transactions {
@@ -57,6 +60,10 @@ export class TransactionCoordinator implements Transactions {
     if (typeof shard !== 'number') return shard.submit(call.transactionalId, call)
     call.failed(shard)
     return () => {}
+  }
+
+  isStarting(transactionalId: string | null): boolean {
+    return this.runtime.isStarting(transactionalId)
   }
 
   coordinatorPartition(transactionalId: string): PartitionImage | null {

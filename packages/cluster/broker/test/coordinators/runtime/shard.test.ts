@@ -38,6 +38,19 @@ describe('when this broker becomes leader, the shard', () => {
     expect(fixture.send('get', 'a')).toEqual(['COORDINATOR_LOAD_IN_PROGRESS'])
   })
 
+  test('is starting until it has loaded, or until loading has taken two seconds', () => {
+    const fixture = new CounterFixture()
+    const isStarting = (): boolean[] => ['a', null].map((id) => fixture.coordinator.isStarting(id))
+    expect(isStarting()).toEqual([true, false])
+    appendOld(fixture.replica, ['a', '1'])
+    fixture.replica.highWatermark = 0
+    fixture.load()
+    expect(isStarting()).toEqual([true, true])
+    fixture.world.time.pass(2000)
+    expect(isStarting()).toEqual([false, false])
+    expect(new CounterFixture().load().coordinator.isStarting('a')).toBe(false)
+  })
+
   test('lets requests wait for the end of loading if they ask for it, but only five seconds', () => {
     const fixture = new CounterFixture()
     appendOld(fixture.replica, ['a', '1'])
