@@ -155,6 +155,9 @@ export class PartitionModel {
     kept = Math.max(kept, this.committed.above(this.uploadedAtLoss))
     if (kept < this.committed.length) checkNoBetterCopy(this, kept, this.deps)
     if (kept < this.committed.length && survivor?.damaged === true) this.deps.damageCost(this.name)
+    // What the new leader has not synced can still be lost, and is committed again when its high watermark passes it.
+    if (this.deps.fsync && survivor?.damaged === false)
+      kept = Math.min(kept, this.committed.above(Math.max(survivor.durableEnd, this.uploadedAtLoss)))
     this.committed.keep(kept)
     this.by.length = kept
     this.end = this.committed.end

@@ -435,6 +435,21 @@ describe('an unclean election', () => {
     },
   )
 
+  it('may elect a replica with unsynced records, which it must sync before it commits them again', () => {
+    const cluster = withRecord({ uncleanElection: true })
+    cluster.decide({ isr: [1, 2] })
+    cluster.replica(1).lead(0, [1, 2])
+    cluster.produce(1, 0, [2])
+    cluster.raise(1, 2)
+    cluster.replica(3).copy(cluster.replica(1))
+    cluster.ran(3)
+    cluster.decide({ leader: 3, leaderEpoch: 1, isr: [3], leaderRecovery: 1 })
+    cluster.replica(3).machine.inspection.minInsyncReplicas = 1
+    cluster.replica(3).lead(1, [3])
+    cluster.ran(3)
+    expect(() => cluster.raise(3, 2)).toThrow('CommittedIsDurable: ')
+  })
+
   it('is accepted if it is enabled, and the records that the leader lacks are lost', () => {
     const cluster = withRecord({ uncleanElection: true })
     cluster.decide({ isr: [1, 2] })
