@@ -23,6 +23,15 @@ const FOR_STEADY_LOAD: ReadonlySet<string> = new Set<keyof SmallLimits>([
   'pendingRequestBytes',
   'requestBudgetBytes',
 ])
+/**
+ * A crawling disk takes up to a second per call. If appends cannot share a journal write, or each needs a sync before
+ * it, the commits of one transaction take longer than its program waits.
+ */
+const FOR_CRAWLING_DISK: ReadonlySet<string> = new Set<keyof SmallLimits>([
+  'journalGroupEntries',
+  'journalGroupBytes',
+  'largeAppendBytes',
+])
 
 /** Gives half of all plans small limits. Each limit has random numbers of its own, so a new row of the table leaves the others as they are. Those of a scenario stay. */
 export function withSmallLimits(plan: Plan): Plan {
@@ -34,6 +43,7 @@ export function withSmallLimits(plan: Plan): Plan {
   const rows = { ...LIMIT_TABLE, requestBudgetBytes: { value: Infinity, min: MIN_REQUEST_BUDGET } }
   const values = Object.entries(rows).flatMap(([name, { value, min }]) => {
     if (plan.lasting?.isBusy === true && FOR_STEADY_LOAD.has(name)) return []
+    if (plan.lasting?.kind === 'disk-crawls' && FOR_CRAWLING_DISK.has(name)) return []
     const own = drawOf(name)
     return own.chance(percent) ? [[name, drawSmall(own, min, Math.min(value / 2, maxReachable(name)))]] : []
   })
