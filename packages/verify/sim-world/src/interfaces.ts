@@ -56,6 +56,8 @@ export interface Network {
   healAll(): void
   /** Delays everything that is sent from `from` to `to` until this time. */
   clog(from: string, to: string, untilUs: number): void
+  /** Moves two hosts apart: each direction between them takes half of this time longer. Healing does not undo it. */
+  addRoundTrip(a: string, b: string, roundTripUs: number): void
   /**
    * Turns the power of a machine off or on. Turn it off before the incarnations on the machine end. Then its sockets are not closed: the peers receive
    * nothing more, and new connections are not even refused.

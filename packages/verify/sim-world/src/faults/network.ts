@@ -22,6 +22,8 @@ export class Link {
   /** When the link was partitioned; null if it is not. */
   cutSinceUs: number | null = null
   clogUntilUs = 0
+  /** What this link adds to the delay of the network. */
+  distanceUs = 0
   readonly random: Random
   private readonly schedule: Schedule
   private readonly faultsOfNetwork: () => NetworkFaults
@@ -57,7 +59,7 @@ export class Link {
     const { delayMinUs, delayMeanUs } = this.faults
     const spread = Math.max(0, delayMeanUs - delayMinUs)
     const wait = Math.max(0, this.clogUntilUs - this.schedule.nowUs)
-    return wait + delayMinUs + this.random.below(2 * spread + 1) + Math.ceil(bytes / BYTES_PER_US)
+    return wait + this.distanceUs + delayMinUs + this.random.below(2 * spread + 1) + Math.ceil(bytes / BYTES_PER_US)
   }
 
   /** The same, but the packet may be lost: it arrives later after a retransmission, or never, which is null. */

@@ -85,6 +85,10 @@ export class SimNetwork implements Network, ConnectionDeps, Sockets {
     if (from !== to) link.clogUntilUs = Math.max(link.clogUntilUs, untilUs)
   }
 
+  addRoundTrip(a: string, b: string, roundTripUs: number): void {
+    for (const link of [this.link(a, b), this.link(b, a)]) link.distanceUs += Math.round(roundTripUs / 2)
+  }
+
   breakStreams(a: string, b: string): void {
     for (const connection of this.connections) if (connection.joins(a, b)) connection.break()
   }

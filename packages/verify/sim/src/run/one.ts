@@ -1,5 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { describeConsumers } from '../workload/consumers/plan.ts'
+import { describeKeepUp } from '../workload/keep-up/plan.ts'
 import { describeQueues } from '../workload/queues/plan.ts'
 import { describeTiered } from '../workload/tiered/plan.ts'
 import { describeLasting } from './lasting-plan.ts'
@@ -70,6 +71,7 @@ export function describePlan(plan: Plan): string {
     ...(hasCaseTwins(plan) ? ['topics have names that differ only in case, and disks ignore case'] : []),
     ...(plan.lasting === undefined ? [] : [describeLasting(plan.lasting)]),
     ...(plan.consumers === undefined ? [] : [describeConsumers(plan.consumers)]),
+    ...(plan.keepUp === undefined ? [] : [describeKeepUp(plan.keepUp)]),
     ...(plan.queues === undefined ? [] : [describeQueues(plan.queues)]),
     ...(plan.queues?.lasting ? [`lasting ${plan.queues.lasting}`] : []),
     ...(plan.tiered === undefined ? [] : [describeTiered(plan.tiered)]),

@@ -2,6 +2,7 @@ import type { DiskFaults, NetworkFaults, BucketFaults } from '@millrace/sim-worl
 import type { LimitValues } from '@millrace/base'
 import type { TransactionsSpec, WorkloadRates, WorkloadOptions } from '../workload/shape.ts'
 import type { ConsumersPlan } from '../workload/consumers/plan.ts'
+import type { KeepUpPlan } from '../workload/keep-up/plan.ts'
 import type { ProgramPlan } from '../workload/programs/plan.ts'
 import type { TieredPlan } from '../workload/tiered/plan.ts'
 import type { QueuesPlan } from '../workload/queues/plan.ts'
@@ -150,6 +151,8 @@ export interface Plan {
   readonly lasting?: LastingPlan
   /** Random consumer programs, which have faults of their own. Absent in plans without them. */
   readonly consumers?: ConsumersPlan
+  /** A consumer that must keep up with live traffic. Absent in plans without one. */
+  readonly keepUp?: KeepUpPlan
   /** Controllers are killed while they write a divided decision. Absent in plans without that. */
   readonly killsBetweenParts?: true
   /** An operator moves replicas between the disks of each broker. Absent in plans without that. */

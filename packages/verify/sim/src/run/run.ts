@@ -4,6 +4,7 @@ import { heldBackWork } from '../user/held-back.ts'
 import { migrationWorkload } from '../user/moving-topics.ts'
 import { INPUT_TOPIC } from '../workload/groups/offset-committer.ts'
 import { drawPlan } from './draw-plan.ts'
+import { KeepUpRun } from './keep-up-run.ts'
 import { OffsetsRun } from './offsets-run.ts'
 import type { Plan } from './plan.ts'
 import { brokerIds } from './real-clients.ts'
@@ -33,7 +34,7 @@ export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<Run
 }
 
 async function simulationOf(plan: Plan): Promise<Simulation> {
-  const { restores, schedules } = plan
+  const { restores, schedules, keepUp } = plan
   if ((plan.tiered ?? restores ?? schedules) !== undefined) await preloadModules()
   if (restores !== undefined)
     return new Simulation(
@@ -46,6 +47,12 @@ async function simulationOf(plan: Plan): Promise<Simulation> {
       plan,
       async () => undefined,
       (_, deps) => new SchedulesRun(schedules, deps),
+    )
+  if (keepUp !== undefined)
+    return new Simulation(
+      plan,
+      async () => undefined,
+      (_, deps) => new KeepUpRun(keepUp, deps),
     )
   if ((plan.lasting ?? plan.consumers ?? plan.queues ?? plan.tiered) !== undefined)
     return new Simulation(plan, async () => undefined)

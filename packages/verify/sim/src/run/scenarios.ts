@@ -306,6 +306,7 @@ const SCENARIOS = {
   offsets: none,
   consumers: none,
   'stalled-consumers': none,
+  'keep-up': none,
   queues: none,
   'queue-races': none,
   tiered: none,

@@ -8,6 +8,7 @@ import { withDamagedFiles } from './damaged-files.ts'
 import { withDiskMoves } from './disk-moves.ts'
 import { withDividedDecisions } from './divided-decisions.ts'
 import { withForeignFiles } from './foreign-files.ts'
+import { withKeepUp } from './keep-up-plan.ts'
 import { withDrawnNames } from './names.ts'
 import type { Plan, TopicPlan } from './plan.ts'
 import { withQueueRaces, withQueues } from './queues-plan.ts'
@@ -46,6 +47,7 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   'real-clients': withPrograms,
   consumers: withConsumers,
   'stalled-consumers': (plan) => withConsumers(plan, drawStalledConsumers),
+  'keep-up': (plan) => withKeepUp(withoutFaultsAndClients(plan)),
   operators: withOperators,
   queues: withQueues,
   'queue-races': (plan) => withQueueRaces(withoutFaultsAndClients(plan)),

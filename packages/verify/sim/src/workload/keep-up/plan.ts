@@ -1,0 +1,146 @@
+import type { Draw } from '@millrace/base'
+
+export interface ModeTraits {
+  /** What the mode handles in order, and therefore one at a time. */
+  readonly order: 'partition' | 'key' | 'none'
+  /** Whether a call of the handler gets all waiting records of a partition. */
+  readonly isBatched: boolean
+  readonly isConcurrent: boolean
+  /** The round trips that the program has to wait for after a call. */
+  readonly roundTrips: number
+}
+
+/** The modes of the consumer contract, and two variants that the manual recommends. */
+export const MODES = {
+  'for await': { order: 'partition', isBatched: false, isConcurrent: false, roundTrips: 0 },
+  run: { order: 'partition', isBatched: false, isConcurrent: true, roundTrips: 0 },
+  'run by key': { order: 'key', isBatched: false, isConcurrent: true, roundTrips: 0 },
+  'runBatches by record': { order: 'partition', isBatched: false, isConcurrent: true, roundTrips: 0 },
+  'batches()': { order: 'partition', isBatched: true, isConcurrent: false, roundTrips: 0 },
+  'batches() and commit()': { order: 'partition', isBatched: true, isConcurrent: false, roundTrips: 1 },
+  runBatches: { order: 'partition', isBatched: true, isConcurrent: true, roundTrips: 0 },
+  // A transaction waits for Produce, TxnOffsetCommit and EndTxn.
+  runInTransactions: { order: 'partition', isBatched: true, isConcurrent: false, roundTrips: 3 },
+  queue: { order: 'none', isBatched: false, isConcurrent: true, roundTrips: 0 },
+} as const satisfies Record<string, ModeTraits>
+
+export type Mode = keyof typeof MODES
+export type Situation = 'live traffic' | 'one busy partition' | 'a retried key' | 'a slow partition' | 'a backlog'
+
+const ALL_MODES = Object.keys(MODES) as readonly Mode[]
+
+/** The seeds cycle through these. A slow handler holds up a mode without concurrency, and can fill a queue's slots. */
+export const CASES: readonly (readonly [Mode, Situation])[] = [
+  ...ALL_MODES.map((mode) => [mode, 'live traffic'] as const),
+  ['queue', 'one busy partition'],
+  ['run by key', 'a retried key'],
+  ['queue', 'a retried key'],
+  ['run', 'a slow partition'],
+  ['run by key', 'a slow partition'],
+  ['runBatches by record', 'a slow partition'],
+  ['runBatches', 'a slow partition'],
+  ...ALL_MODES.map((mode) => [mode, 'a backlog'] as const),
+]
+
+/** One consumer and its live traffic. */
+export interface KeepUpPlan {
+  readonly mode: Mode
+  readonly situation: Situation
+  readonly protocol: 'classic' | 'consumer'
+  readonly roundTripMs: number
+  readonly recordsPerSecond: number
+  readonly partitions: number
+  /** The share of the records that have the hot key, in partition 0. The others are spread evenly. */
+  readonly hotPercent: number
+  /** The number of concurrent calls for the live traffic. A slow partition gets one more. */
+  readonly concurrency: number
+  /** A call of the handler takes `callMs`, and `recordMs` for each record. */
+  readonly callMs: number
+  readonly recordMs: number
+  /** The number of partitions of the topic that has a backlog, or 0 if there is none. */
+  readonly backlogPartitions: number
+  /** The program calls `pause` and `resume`, or its handlers wait as they would for a database that fails over. */
+  readonly pausedBy: 'consumer' | 'handlers'
+  readonly pauseMs: number
+}
+
+export const KEYS = 600
+export const PAUSE_AT_MS = 3_000
+/** The capacity of a batch handler is what it achieves with batches of this size. */
+export const FULL_BATCH_RECORDS = 500
+/** The records of a backlog or a slow partition. They are several times as large as `SMALL_BUFFERS`. */
+export const BACKLOG = { records: 1_500, valueBytes: 2_000, recordMs: 10 } as const
+/** The defaults divided by 32, so that a small backlog fills them. */
+export const SMALL_BUFFERS = { prefetchBytes: 1 << 20, maxPartitionBytes: 1 << 15 } as const
+
+/** What a broker adds to a round trip if it has to replicate and sync a write. */
+const BROKER_MS = 5
+const MAX_RECORD_MS = 150
+/** The limit for the fixed costs of one call for each partition. A run has to last many such rounds. */
+const MAX_ROUND_MS = 400
+
+/** Draws traffic, and handlers that have at least 30 % of their time to spare. */
+export function drawKeepUp(seed: number, draw: Draw): KeepUpPlan {
+  const [mode, situation] = CASES[seed % CASES.length] as (typeof CASES)[number]
+  for (;;) {
+    const plan = { ...drawConditions(mode, situation, draw), ...drawSituation(situation, draw) }
+    const budgetMs = (draw.pick([0.2, 0.5, 0.7, 0.7]) * 1_000) / (plan.recordsPerSecond * serialShare(plan))
+    const recordMs = Math.min(MAX_RECORD_MS, budgetMs - fixedCostMs(plan) / FULL_BATCH_RECORDS)
+    const roundMs = fixedCostMs(plan) * Math.ceil((plan.partitions + plan.backlogPartitions) / plan.concurrency)
+    if (recordMs >= 0 && roundMs <= MAX_ROUND_MS) return { ...plan, recordMs: Math.floor(recordMs * 1_000) / 1_000 }
+  }
+}
+
+function drawConditions(mode: Mode, situation: Situation, draw: Draw): KeepUpPlan {
+  const { isBatched, isConcurrent } = MODES[mode]
+  return {
+    mode,
+    situation,
+    protocol: draw.pick(['classic', 'consumer']),
+    roundTripMs: draw.pick([1, 10, 35, 70, draw.between(1, 70)]),
+    recordsPerSecond: draw.chance(75) ? draw.between(40, 200) : draw.between(200, 1_500),
+    partitions: draw.pick([1, 2, 3, 6, 12]),
+    hotPercent: draw.pick([0, 0, 20, 50, 90]),
+    concurrency: isConcurrent ? draw.pick([1, 2, 4, 20]) : 1,
+    callMs: isBatched ? draw.pick([5, 20, 20, 50, 100]) : 0,
+    recordMs: 0,
+    backlogPartitions: 0,
+    pausedBy: mode === 'queue' ? 'handlers' : draw.pick(['consumer', 'handlers']),
+    pauseMs: draw.between(800, 1_600),
+  }
+}
+
+function drawSituation(situation: Situation, draw: Draw): Partial<KeepUpPlan> {
+  switch (situation) {
+    case 'one busy partition':
+      return { partitions: draw.pick([3, 6]), hotPercent: 100 }
+    // More than 10,000 records of the same partition pass the retried one.
+    case 'a retried key':
+      return { partitions: 1, recordsPerSecond: draw.between(1_600, 2_000) }
+    case 'a backlog':
+      return { partitions: 1, concurrency: 1, backlogPartitions: draw.pick([1, 3, 6]) }
+    default:
+      return {}
+  }
+}
+
+/** Returns the time that a call takes regardless of its records. */
+export function fixedCostMs({ mode, callMs, roundTripMs }: KeepUpPlan): number {
+  return callMs + MODES[mode].roundTrips * (roundTripMs + BROKER_MS)
+}
+
+/**
+ * Returns the share of all work that the busiest key or partition can have to wait for: its own, and that of the others
+ * while they occupy all slots. Each partition with a backlog may take as much time again.
+ */
+function serialShare({ mode, partitions, hotPercent, concurrency, backlogPartitions }: KeepUpPlan): number {
+  const { order } = MODES[mode]
+  const lanes = { partition: partitions, key: KEYS, none: Infinity }[order]
+  const hot = order === 'none' ? 0 : hotPercent / 100
+  const own = hot + (1 - hot) / lanes
+  return (own + (concurrency >= lanes ? 0 : (1 - own) / concurrency)) * (1 + backlogPartitions)
+}
+
+export function describeKeepUp({ mode, situation, ...conditions }: KeepUpPlan): string {
+  return `${mode} with ${situation} ${JSON.stringify(conditions)}`
+}
