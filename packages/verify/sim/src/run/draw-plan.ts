@@ -24,6 +24,7 @@ const SHAPES_BY_SCENARIO: Partial<Record<ScenarioName | 'random', typeof SHAPES>
   operators: { one: 0, three: 0, five: 100, split: 0 },
   'real-clients': { one: 5, three: 85, five: 5, split: 5 },
   'lasting-fault': { one: 0, three: 85, five: 5, split: 10 },
+  'busy-disks': ONLY_THREE,
   'unclean-elections': ONLY_THREE,
   'damaged-files': ONLY_THREE,
   offsets: ONLY_THREE,

@@ -1,4 +1,5 @@
 import { readFileSync, writeFileSync } from 'node:fs'
+import { describeBusyDisks } from '../workload/busy-disks/plan.ts'
 import { describeConsumers } from '../workload/consumers/plan.ts'
 import { describeKeepUp } from '../workload/keep-up/plan.ts'
 import { describeQueues } from '../workload/queues/plan.ts'
@@ -69,6 +70,7 @@ export function describePlan(plan: Plan): string {
     `seed ${plan.seed}: nodes ${nodes.join(' ')}, ${plan.clients.count} clients, ${topics.join(', ')}`,
     `faults until ${plan.horizonUs / 1e6} s${plan.lost.length > 0 ? `, then without node ${plan.lost.join(', ')}` : ''}`,
     ...(hasCaseTwins(plan) ? ['topics have names that differ only in case, and disks ignore case'] : []),
+    ...(plan.busyDisks === undefined ? [] : [describeBusyDisks(plan.busyDisks)]),
     ...(plan.lasting === undefined ? [] : [describeLasting(plan.lasting)]),
     ...(plan.consumers === undefined ? [] : [describeConsumers(plan.consumers)]),
     ...(plan.keepUp === undefined ? [] : [describeKeepUp(plan.keepUp)]),

@@ -1,6 +1,7 @@
 import type { DiskFaults, NetworkFaults, BucketFaults } from '@millrace/sim-world'
 import type { LimitValues } from '@millrace/base'
 import type { TransactionsSpec, WorkloadRates, WorkloadOptions } from '../workload/shape.ts'
+import type { BusyDisksPlan } from '../workload/busy-disks/plan.ts'
 import type { ConsumersPlan } from '../workload/consumers/plan.ts'
 import type { KeepUpPlan } from '../workload/keep-up/plan.ts'
 import type { ProgramPlan } from '../workload/programs/plan.ts'
@@ -157,6 +158,8 @@ export interface Plan {
   readonly killsBetweenParts?: true
   /** An operator moves replicas between the disks of each broker. Absent in plans without that. */
   readonly movesBetweenDisks?: true
+  /** Workloads that share disks of a limited speed. Absent in plans without them. */
+  readonly busyDisks?: BusyDisksPlan
   /** A share group. Absent in plans without one. */
   readonly queues?: QueuesRunPlan
   /** Tiered topics and their bucket. Absent in plans without them. */

@@ -3,6 +3,7 @@ import { preloadModules } from '@millrace/server'
 import { heldBackWork } from '../user/held-back.ts'
 import { migrationWorkload } from '../user/moving-topics.ts'
 import { INPUT_TOPIC } from '../workload/groups/offset-committer.ts'
+import { BusyDisksRun } from './busy-disks-run.ts'
 import { drawPlan } from './draw-plan.ts'
 import { KeepUpRun } from './keep-up-run.ts'
 import { OffsetsRun } from './offsets-run.ts'
@@ -65,6 +66,13 @@ async function simulationOf(plan: Plan): Promise<Simulation> {
       plan,
       (cluster) => cluster.createTopic(INPUT_TOPIC.name, INPUT_TOPIC),
       (_, deps) => new OffsetsRun(deps),
+    )
+  const { busyDisks } = plan
+  if (busyDisks !== undefined)
+    return new Simulation(
+      plan,
+      async () => undefined,
+      (_, deps) => new BusyDisksRun(busyDisks, deps),
     )
   if (plan.holdsBack === true) return new Simulation(plan, heldBackWork(plan.seed))
   if (plan.isMoving !== true) return new Simulation(plan)

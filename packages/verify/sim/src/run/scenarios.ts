@@ -302,6 +302,7 @@ const SCENARIOS = {
   'restored-backups': none,
   'damaged-files': none,
   'lasting-fault': none,
+  'busy-disks': none,
   'held-back': none,
   offsets: none,
   consumers: none,

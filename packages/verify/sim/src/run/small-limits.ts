@@ -35,6 +35,8 @@ const FOR_CRAWLING_DISK: ReadonlySet<string> = new Set<keyof SmallLimits>([
 
 /** Gives half of all plans small limits. Each limit has random numbers of its own, so a new row of the table leaves the others as they are. Those of a scenario stay. */
 export function withSmallLimits(plan: Plan): Plan {
+  // The latency bounds hold for the limits of production.
+  if (plan.busyDisks !== undefined) return plan
   const drawOf = (label: string): Draw => new Draw(new SeededRandom(`knobs/${plan.seed}/${label}`))
   const draw = drawOf('plan')
   // Consumer programs test the client, and small limits would only make the nodes slower.

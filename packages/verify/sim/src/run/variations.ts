@@ -4,6 +4,7 @@ import { drawStalledConsumers } from '../workload/consumers/plan.ts'
 import { withLastingFault } from './lasting-plan.ts'
 import { FAULTLESS_DISK, FAULTLESS_NETWORK } from './faultless.ts'
 import { withWrongClocks } from './clocks-plan.ts'
+import { withBusyDisks } from './busy-disks-plan.ts'
 import { withDamagedFiles } from './damaged-files.ts'
 import { withDiskMoves } from './disk-moves.ts'
 import { withDividedDecisions } from './divided-decisions.ts'
@@ -72,6 +73,7 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   windows: (plan) => onSystem(plan, 'windows'),
   'damaged-files': withDamagedFiles,
   'restored-backups': (plan) => withRestores(withTopics(plan, { replicas: 3, minInSync: 2 })),
+  'busy-disks': withBusyDisks,
   'held-back': (plan) => ({ ...withoutFaultsAndClients(plan), holdsBack: true }),
   offsets: (plan) => ({
     ...withoutFaultsAndClients(plan),
