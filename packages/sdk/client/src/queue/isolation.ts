@@ -5,8 +5,8 @@
 // 3. Suspects that are held together run in opposite orders at consecutive deliveries. Those that waited behind the culprit precede it next time.
 // 4. After a suspect, and at its start, a worker fetches one job at a time and then more and more, so that it rarely holds suspects together.
 import type { ClientTimer, ClientWorld } from '../world.ts'
+import type { Demand } from './demand.ts'
 import type { Job } from './job.ts'
-import type { Demand } from './requests.ts'
 
 export interface IsolationDeps {
   readonly world: ClientWorld

@@ -65,7 +65,7 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
       identity,
       config: this.config,
       earliest: this.earliest,
-      demand: () => this.worker?.demand() ?? null,
+      demand: (roundTripMs) => this.worker?.demand(roundTripMs) ?? null,
       acquired: (jobs) => this.worker?.add(jobs),
       ended: (job, error) => this.ended(job, error),
       stepped: () => {

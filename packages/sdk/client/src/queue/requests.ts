@@ -3,20 +3,13 @@ import { ShareAcknowledgeApi, ShareFetchApi, type ShareFetchRequest } from '@mil
 import { type ErrorFields, responseError } from '../cluster/check-response.ts'
 import type { KafkaError } from '../errors.ts'
 import { AuthorizationError } from '../security/authorization-error.ts'
+import type { Demand } from './demand.ts'
 import { sharePartitionKey, type SharePartition } from './job.ts'
 import type { PartitionAcknowledgements } from './locks.ts'
 
 /** Version 2 (Apache Kafka 4.2) is the first that renews locks and limits the number of records. */
 export const FETCH: typeof ShareFetchApi = { ...ShareFetchApi, versions: [2, 2] }
 export const ACKNOWLEDGE: typeof ShareAcknowledgeApi = { ...ShareAcknowledgeApi, versions: [2, 2] }
-
-/** How much a fetch may acquire. */
-export interface Demand {
-  readonly maxRecords: number
-  readonly maxBytes: number
-  /** Whether a broker without records should respond soon. */
-  readonly isBrief?: boolean
-}
 
 const RECORD_LIMIT_MODE = 1
 

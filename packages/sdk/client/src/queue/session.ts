@@ -7,15 +7,15 @@ import type { Connection } from '../cluster/connection.ts'
 import { COORDINATOR_ERRORS } from '../cluster/coordinators.ts'
 import { sendToLeader } from '../cluster/leader-watch.ts'
 import { reactionTo } from '../error-reactions.ts'
-import { isUnsupported, type KafkaError, mayContinue } from '../errors.ts'
+import { ConnectionError, isUnsupported, type KafkaError, mayContinue } from '../errors.ts'
 import { backoff } from '../retry.ts'
 import { readAcquired } from './acquired.ts'
+import { type Demand, Supply } from './demand.ts'
 import type { EarliestStart } from './earliest-start.ts'
 import { type Job, sharePartitionKey, type SharePartition } from './job.ts'
 import { Locks, type PartitionAcknowledgements } from './locks.ts'
 import {
   ACKNOWLEDGE,
-  type Demand,
   partitionError,
   FETCH,
   buildForgottenTopics,
@@ -67,6 +67,7 @@ export class ShareSession {
   /** The assigned partitions that this broker leads, by `sharePartitionKey`. */
   wanted: ReadonlyMap<string, SharePartition> = new Map()
   readonly locks: Locks
+  readonly supply = new Supply()
   private readonly deps: SessionDeps
   private readonly leader: number
   private readonly pool: ConnectionPool
@@ -164,7 +165,9 @@ export class ShareSession {
         const results = indexPartitions(response.responses)
         this.joined = wanted
         this.completeAcks(sent, sentMs, (key) => acknowledgementResult(results.get(key)))
-        this.takeRecords(results, sentMs)
+        // The time is read first, because handlers start as soon as their records are taken.
+        const elapsedMs = cluster.world.now() - sentMs
+        this.supply.fetched(demand, this.takeRecords(results, sentMs), elapsedMs)
       },
     })
   }
@@ -225,7 +228,8 @@ export class ShareSession {
     const request = { pool: this.pool, leader: this.leader, partitions, holdsMs }
     const response = await sendToLeader(cluster, request, async (connection) => {
       if (this.connection === null) this.use(connection)
-      else if (this.connection !== connection) this.connection.close()
+      else if (this.connection !== connection)
+        this.connection.close(new ConnectionError(`broker ${this.leader} has moved to another address`))
       // An earlier connection fails the request with its own error.
       return send(this.connection ?? connection)
     })
@@ -269,9 +273,10 @@ export class ShareSession {
     return code === ErrorCode.INVALID_RECORD_STATE && renewed.length > 0 && !this.deps.config.mayRenew && !this.isClosed
   }
 
-  private takeRecords(results: ReadonlyMap<string, PartitionData>, sentMs: number): void {
+  /** Returns the number of acquired offsets, which includes those without a record. */
+  private takeRecords(results: ReadonlyMap<string, PartitionData>, sentMs: number): number {
     let failure: KafkaError | null = null
-    let hasRecords = false
+    let offsets = 0
     let jobs: readonly Job[] = []
     try {
       for (const [key, data] of results) {
@@ -281,14 +286,15 @@ export class ShareSession {
         if (error !== null) this.partitionFailed(sharePartition, data, error)
         else if (data.acquiredRecords.length > 0) jobs = jobs.concat(this.keep(sharePartition, data, sentMs))
         failure ??= error
-        hasRecords ||= data.acquiredRecords.length > 0
+        for (const { firstOffset, lastOffset } of data.acquiredRecords) offsets += lastOffset - firstOffset + 1
       }
     } finally {
       // Together, so that none starts ahead of a suspect. Also before a corrupt batch, because each lock needs an outcome.
       if (jobs.length > 0) this.deps.acquired(jobs)
     }
-    if (failure !== null && !hasRecords) this.backOff(failure)
+    if (failure !== null && offsets === 0) this.backOff(failure)
     else this.failures = 0
+    return offsets
   }
 
   private keep(sharePartition: SharePartition, data: PartitionData, sentMs: number): readonly Job[] {
@@ -347,6 +353,7 @@ export class ShareSession {
     this.connection = null
     this.epoch = OPEN
     this.joined = new Map()
+    this.supply.failed()
     this.locks.lose(error)
   }
 }

@@ -1,8 +1,8 @@
 import { MetadataRefresher } from '../cluster/metadata-refresher.ts'
 import { ClosedError } from '../errors.ts'
 import type { ClientTimer } from '../world.ts'
+import type { Demand } from './demand.ts'
 import { sharePartitionKey, type SharePartition } from './job.ts'
-import type { Demand } from './requests.ts'
 import { type SessionDeps, ShareSession } from './session.ts'
 
 /** What the group has assigned to a worker. Other workers may have the same partitions. */
@@ -10,7 +10,7 @@ export type ShareAssignment = readonly { readonly topicId: string; readonly part
 
 interface SessionsDeps extends Omit<SessionDeps, 'changed' | 'refreshTopic'> {
   /** How much the worker wants to take now; null for nothing. */
-  readonly demand: () => Demand | null
+  readonly demand: (roundTripMs: number) => Demand | null
   /** Called after each round of requests. */
   readonly stepped: () => void
 }
@@ -78,16 +78,17 @@ export class ShareSessions {
     for (const session of this.sessions.values()) session.close(new ClosedError('the queue was closed'))
   }
 
-  /** Divides the demand among the brokers, because any of them may have records. */
+  /** Divides the demand among the brokers, and sends the requests that are due. */
   private step(): void {
     const { cluster, demand, stepped } = this.deps
     const nowMs = cluster.world.now()
     this.turn = null
-    const all = demand()
-    const count = Math.max(1, [...this.sessions.values()].filter(({ wanted }) => wanted.size > 0).length)
-    const maxBytes = Math.min(all?.maxBytes ?? 0, cluster.options.maxFrameBytes / 2)
-    const each = all && { ...all, maxRecords: Math.ceil(all.maxRecords / count), maxBytes: Math.ceil(maxBytes / count) }
-    for (const session of this.sessions.values()) this.wakeAt(session.step(each, nowMs), nowMs)
+    const sessions = [...this.sessions.values()]
+    const supplies = sessions.filter(({ wanted }) => wanted.size > 0).map(({ supply }) => supply)
+    const wanted = demand(Math.max(0, ...supplies.map(({ roundTripMs }) => roundTripMs)))
+    const total = wanted && { ...wanted, maxBytes: Math.min(wanted.maxBytes, cluster.options.maxFrameBytes / 2) }
+    for (const session of sessions)
+      this.wakeAt(session.step(total && session.supply.share(total, supplies), nowMs), nowMs)
     stepped()
   }
 

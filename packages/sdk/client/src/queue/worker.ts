@@ -1,9 +1,9 @@
 import type { ClientTimer } from '../world.ts'
 import type { Verdict } from './attempts.ts'
+import { type Demand, Prefetch } from './demand.ts'
 import { Isolation, type IsolationDeps } from './isolation.ts'
 import type { Job } from './job.ts'
 import type { Acknowledgement } from './options.ts'
-import type { Demand } from './requests.ts'
 
 interface WorkerDeps extends IsolationDeps {
   readonly concurrency: number
@@ -27,9 +27,6 @@ interface WorkerDeps extends IsolationDeps {
   readonly fail: (error: unknown) => void
 }
 
-/** Besides filling its slots, a worker takes as many records as it has finished within about this time, which hides the round trips. */
-const AHEAD_MS = 100
-const MAX_AHEAD = 1_000
 /** If jobs turn slow, the records that were taken ahead go back to the other workers after this time. */
 const BACKLOG_MS = 10_000
 /** As many records may wait merely because several brokers responded at once. */
@@ -43,14 +40,12 @@ const SLICE_MS = 20
 export class Worker {
   private readonly deps: WorkerDeps
   private readonly isolation: Isolation
+  private readonly prefetch: Prefetch
   /** For a slot. Suspects wait in `isolation` instead. */
   private readonly waiting = new Set<Job>()
   private readonly delayed = new Map<Job, ClientTimer>()
   private running = 0
   private bytes = 0
-  /** The number of short jobs that have finished recently. It decays exponentially from `countedMs` on. */
-  private rate = 0
-  private countedMs = 0
   /** `draining`: no more records are taken. `halted`: no more jobs are started. */
   private state: 'working' | 'draining' | 'halted' = 'working'
   private slice: { readonly timer: ClientTimer; readonly sinceMs: number } | null = null
@@ -58,6 +53,7 @@ export class Worker {
 
   constructor(deps: WorkerDeps) {
     this.deps = deps
+    this.prefetch = new Prefetch(deps.concurrency)
     this.isolation = new Isolation(deps, () => {
       this.dispatch()
       deps.changed()
@@ -70,10 +66,10 @@ export class Worker {
   }
 
   /** How much to take now; null for nothing. */
-  demand(): Demand | null {
+  demand(roundTripMs: number): Demand | null {
     const { world, concurrency, prefetchBytes } = this.deps
     const nowMs = world.now()
-    const ahead = Math.min(MAX_AHEAD, Math.floor(this.rateAt(nowMs)))
+    const ahead = this.prefetch.limit(roundTripMs, nowMs)
     const maxRecords = Math.min(concurrency + ahead - this.running - this.waiting.size, 0x7fffffff)
     const maxBytes = prefetchBytes - this.bytes
     const hasCapacity = this.state === 'working' && maxRecords > 0 && maxBytes > 0
@@ -163,7 +159,7 @@ export class Worker {
   }
 
   private async run(job: Job, startMs: number): Promise<void> {
-    const { attempt, changed, fail } = this.deps
+    const { world, attempt, changed, fail } = this.deps
     let verdict: Verdict = 'release'
     this.running++
     try {
@@ -173,7 +169,7 @@ export class Worker {
     }
     this.running--
     this.isolation.remove(job)
-    if (verdict === 'accept') this.count(startMs)
+    if (verdict === 'accept' || verdict === 'reject') this.prefetch.finished(startMs, world.now())
     if (typeof verdict === 'string') this.finish(job, verdict)
     else if (this.state === 'working' && job.loss === null) this.delay(job, verdict)
     else this.finish(job, 'release')
@@ -218,16 +214,5 @@ export class Worker {
     this.bytes -= job.bytes
     job.outcome = outcome
     this.deps.finished(job)
-  }
-
-  private count(startMs: number): void {
-    const nowMs = this.deps.world.now()
-    if (nowMs - startMs > AHEAD_MS) return
-    this.rate = this.rateAt(nowMs) + 1
-    this.countedMs = nowMs
-  }
-
-  private rateAt(nowMs: number): number {
-    return this.rate === 0 ? 0 : this.rate * Math.exp((this.countedMs - nowMs) / AHEAD_MS)
   }
 }

@@ -57,6 +57,10 @@ export class ShareModel {
   assigned: readonly number[]
   /** As in Apache Kafka 4.2, where only brokers have a delivery limit. */
   hasBrokerWideLimit = false
+  /** The time that a message takes to or from a broker. Default 1 ms. */
+  readonly delaysMs = new Map<number, number>()
+  /** The host names of the brokers that have moved. */
+  readonly hosts = new Map<number, string>()
   readonly options: typeof DEFAULTS
   /** The highest version of the share group APIs, for brokers of older releases. */
   private readonly maxVersions = new Map<number, number>()
@@ -154,7 +158,8 @@ export class ShareModel {
 
   private connect(broker: number, handler: SocketHandler): ClientSocket {
     const link: Link = { broker, handler, partitions: new Set(), epoch: 0, isBusy: false, waiting: null }
-    const soon = (run: () => void): unknown => this.world.after(1, () => this.links.has(link) && run())
+    const soon = (run: () => void): unknown =>
+      this.world.after(this.delaysMs.get(broker) ?? 1, () => this.links.has(link) && run())
     const write: ClientSocket['write'] = (parts) => {
       const { header, value } = decodeRequest(Buffer.concat(parts).subarray(4))
       const { api, apiVersion, correlationId } = header
@@ -291,7 +296,7 @@ export class ShareModel {
     const topic = { errorCode: 0, name: TOPIC, topicId: TOPIC_ID, isInternal: false, partitions }
     return {
       ...FINE,
-      brokers: ids.map((nodeId) => ({ nodeId, host: 'model', port: nodeId, rack: null })),
+      brokers: ids.map((nodeId) => ({ nodeId, host: this.hosts.get(nodeId) ?? 'model', port: nodeId, rack: null })),
       clusterId: 'a',
       controllerId: 1,
       topics: [{ ...topic, topicAuthorizedOperations: -2147483648 }],

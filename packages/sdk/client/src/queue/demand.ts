@@ -1,0 +1,104 @@
+// How many jobs a worker fetches, and from which brokers. A worker that takes too few idles during each round trip.
+// One that takes too many keeps them from other workers, and cannot give them back without using up a delivery.
+
+/** How much a fetch may acquire. */
+export interface Demand {
+  readonly maxRecords: number
+  readonly maxBytes: number
+  /** Whether a broker without records should respond soon. */
+  readonly isBrief?: boolean
+}
+
+/** A free slot waits for the request in flight and then for its own fetch. The third round trip absorbs jitter. */
+const HORIZON_ROUND_TRIPS = 3
+/** Even near its brokers, a worker takes work for this long, so that short jobs share their requests. */
+const MIN_HORIZON_MS = 100
+/** Jobs that take more round trips than this are not prefetched, because their slots idle at most a tenth of the time. */
+const LONG_JOB_ROUND_TRIPS = 15
+/** A few short jobs say little about the next thousand, so each one justifies prefetching only this many. */
+const GROWTH = 4
+const MAX_JOBS_PER_MS = 10
+/** A slower response is a stall, which must not make the worker hoard jobs afterwards. */
+const MAX_ROUND_TRIP_MS = 500
+/** The weight of a new sample in the moving average of the round-trip time. */
+const SAMPLE_WEIGHT = 1 / 4
+
+/**
+ * Decides how many jobs a worker takes beyond its free slots: as many as its handlers could finish within the horizon.
+ * That follows from the duration of jobs. The achieved rate would confirm itself, because it is low when slots idle.
+ */
+export class Prefetch {
+  private readonly concurrency: number
+  private horizonMs = MIN_HORIZON_MS
+  /** The number of recent jobs and their total duration, as of `updatedMs`. Both decay over the horizon. */
+  private jobs = 0
+  private totalMs = 0
+  private updatedMs = Number.NEGATIVE_INFINITY
+
+  constructor(concurrency: number) {
+    this.concurrency = concurrency
+  }
+
+  finished(startMs: number, nowMs: number): void {
+    this.decay(nowMs)
+    this.jobs++
+    this.totalMs += nowMs - startMs
+  }
+
+  limit(roundTripMs: number, nowMs: number): number {
+    this.horizonMs = Math.max(MIN_HORIZON_MS, HORIZON_ROUND_TRIPS * roundTripMs)
+    this.decay(nowMs)
+    const justified = Math.floor(GROWTH * this.jobs)
+    if (justified === 0) return 0
+    const jobMs = this.totalMs / this.jobs
+    if (jobMs > Math.max(MIN_HORIZON_MS, LONG_JOB_ROUND_TRIPS * roundTripMs)) return 0
+    const jobsPerMs = Math.min(this.concurrency / jobMs, MAX_JOBS_PER_MS)
+    return Math.min(justified, Math.ceil(jobsPerMs * this.horizonMs))
+  }
+
+  private decay(nowMs: number): void {
+    const weight = Math.exp((this.updatedMs - nowMs) / this.horizonMs)
+    this.jobs *= weight
+    this.totalMs *= weight
+    this.updatedMs = nowMs
+  }
+}
+
+/** How much of its demand a fetch has acquired. */
+const FILL = { empty: 0, partial: 1, full: 2 } as const
+
+/** What the fetches from one broker have shown: whether jobs wait there, and how long it takes to get them. */
+export class Supply {
+  private fill: number = FILL.empty
+  private averageMs = 0
+
+  /** The time of a fetch that does not wait for jobs, including the write of its acknowledgements. */
+  get roundTripMs(): number {
+    return this.averageMs
+  }
+
+  fetched({ maxRecords, isBrief }: Demand, records: number, elapsedMs: number): void {
+    this.fill = records >= maxRecords ? FILL.full : records > 0 ? FILL.partial : FILL.empty
+    // The broker may have held any other fetch for an unknown time.
+    if (isBrief === true && records > 0)
+      this.averageMs += SAMPLE_WEIGHT * (Math.min(elapsedMs, MAX_ROUND_TRIP_MS) - this.averageMs)
+  }
+
+  /** A broker that has failed leaves its share to the others. */
+  failed(): void {
+    this.fill = FILL.empty
+  }
+
+  /**
+   * This broker's part of the worker's demand. It shares only with the brokers whose last fetch was at least as full,
+   * so idle brokers take nothing from a busy one. After a full fetch, the next is brief and measures the round trip.
+   */
+  share({ maxRecords, maxBytes, isBrief = false }: Demand, all: readonly Supply[]): Demand {
+    const count = 1 + all.filter((other) => other !== this && other.fill >= this.fill).length
+    return {
+      maxRecords: Math.ceil(maxRecords / count),
+      maxBytes: Math.ceil(maxBytes / count),
+      isBrief: isBrief || this.fill === FILL.full,
+    }
+  }
+}
