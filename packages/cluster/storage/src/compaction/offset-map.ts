@@ -1,5 +1,5 @@
 import type { Random } from '@millrace/base'
-import { sipHash, SIPHASH_SECRET_BYTES } from './siphash.ts'
+import { sipHash } from './siphash.ts'
 
 /** A digest of four 32-bit words, and an offset. */
 const SLOT_BYTES = 24
@@ -19,11 +19,11 @@ export class OffsetMap {
   /** Offset + 1; 0 where the slot is free. */
   private readonly offsets: Float64Array
   private readonly digest = new Int32Array(4)
-  private readonly secret = new Uint8Array(SIPHASH_SECRET_BYTES)
+  private readonly secret = new Int32Array(4)
 
   /** Allocates memory for `expected` keys, but at most `limitBytes`. */
   constructor(limitBytes: number, expected: number, random: Random) {
-    random.fill(this.secret)
+    random.fill(new Uint8Array(this.secret.buffer))
     const wanted = Math.ceil(expected / LOAD) + 1
     this.slots = Math.max(MIN_SLOTS, Math.min(wanted, Math.floor(limitBytes / SLOT_BYTES)))
     this.digests = new Int32Array(this.slots * 4)

@@ -1,19 +1,18 @@
-export const SIPHASH_SECRET_BYTES = 16
 const FINAL_ROUNDS = 3
 
 /**
- * Writes the 128-bit SipHash-1-3 of `bytes` into the four words of `digest`. Whoever does not know the secret cannot
- * choose inputs that collide. Each 64-bit word of the state is a pair of variables, so that nothing is allocated.
+ * Writes the 128-bit SipHash-1-3 of `bytes` into `digest`. Whoever does not know the 128-bit secret cannot choose inputs
+ * that collide. Each 64-bit word of the state is a pair of variables, so that nothing is allocated.
  */
-export function sipHash(secret: Uint8Array, bytes: Uint8Array, digest: Int32Array): void {
-  let low0 = word(secret, 0) ^ 0x70736575
-  let high0 = word(secret, 4) ^ 0x736f6d65
-  let low1 = word(secret, 8) ^ 0x6e646f6d ^ 0xee
-  let high1 = word(secret, 12) ^ 0x646f7261
-  let low2 = word(secret, 0) ^ 0x6e657261
-  let high2 = word(secret, 4) ^ 0x6c796765
-  let low3 = word(secret, 8) ^ 0x79746573
-  let high3 = word(secret, 12) ^ 0x74656462
+export function sipHash(secret: Int32Array, bytes: Uint8Array, digest: Int32Array): void {
+  let low0 = (secret[0] as number) ^ 0x70736575
+  let high0 = (secret[1] as number) ^ 0x736f6d65
+  let low1 = (secret[2] as number) ^ 0x6e646f6d ^ 0xee
+  let high1 = (secret[3] as number) ^ 0x646f7261
+  let low2 = (secret[0] as number) ^ 0x6e657261
+  let high2 = (secret[1] as number) ^ 0x6c796765
+  let low3 = (secret[2] as number) ^ 0x79746573
+  let high3 = (secret[3] as number) ^ 0x74656462
   // Each block of eight bytes takes one round, and the last block ends with the length. The final rounds have no input.
   const blocks = (bytes.length >>> 3) + 1
   for (let round = 0; round < blocks + 2 * FINAL_ROUNDS; round++) {
@@ -42,6 +41,7 @@ export function sipHash(secret: Uint8Array, bytes: Uint8Array, digest: Int32Arra
     }
     low0 ^= low
     high0 ^= high
+    if (round < blocks + FINAL_ROUNDS - 1) continue
     const at = round < blocks + FINAL_ROUNDS ? 0 : 2
     digest[at] = low0 ^ low1 ^ low2 ^ low3
     digest[at + 1] = high0 ^ high1 ^ high2 ^ high3
@@ -54,7 +54,10 @@ function carry(a: number, b: number, sum: number): number {
 
 /** Reads a little-endian word. The bytes after the end count as zeros. */
 function word(bytes: Uint8Array, at: number): number {
-  let value = 0
-  for (let next = Math.min(at + 4, bytes.length) - 1; next >= at; next--) value = (value << 8) | (bytes[next] as number)
-  return value
+  const left = bytes.length - at
+  if (left <= 0) return 0
+  let value = bytes[at] as number
+  if (left > 1) value |= (bytes[at + 1] as number) << 8
+  if (left > 2) value |= (bytes[at + 2] as number) << 16
+  return left > 3 ? value | ((bytes[at + 3] as number) << 24) : value
 }

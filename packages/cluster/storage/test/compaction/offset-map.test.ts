@@ -18,7 +18,7 @@ it.each([
   const secret = Uint8Array.from({ length: 16 }, (_, at) => 0xf0 + at)
   const bytes = Uint8Array.from({ length }, (_, at) => at * 37)
   const digest = new Int32Array(4)
-  sipHash(secret, bytes, digest)
+  sipHash(new Int32Array(secret.buffer), bytes, digest)
   expect(Buffer.from(digest.buffer).toString('hex')).toBe(expected)
 })
 
