@@ -204,7 +204,8 @@ export class ReplicaMove implements SlotMove {
     const { slot, source, target } = this
     const isReplaced = slot.found !== source || slot.phase !== 'serving'
     // The source disk may be mounted below the target.
-    const isOfTarget = error.path.startsWith(`${target.path}/`) && !`${error.path}/`.startsWith(`${source.log.dir}/`)
+    const isInSource = isBelow(source.directory.path, target) && isBelow(error.path, source.directory)
+    const isOfTarget = isBelow(error.path, target) && !isInSource
     const isTargetBroken = (error.code === 'EIO' || error.code === 'EROFS') && isOfTarget
     this.abort({ kind: isTransient(error) || isReplaced ? 'interrupted' : 'failed', reason: error.message })
     if (isTargetBroken) this.deps.directories.fail(target, error)
@@ -219,6 +220,10 @@ export class ReplicaMove implements SlotMove {
     this.timer?.cancel()
     this.timer = this.deps.world.timers.after(delayUs, run)
   }
+}
+
+function isBelow(path: string, directory: LogDirectory): boolean {
+  return path.startsWith(`${directory.path}/`)
 }
 
 /** A copy does not wait for disk space: it frees what it has taken, for the replicas that are there. */

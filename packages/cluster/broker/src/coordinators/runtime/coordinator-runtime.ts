@@ -74,7 +74,7 @@ export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Requ
 
   /** Whether the shard of an id, or any shard for null, is about to load or has just begun to. */
   isStarting(id: string | null): boolean {
-    if (id === null) return this.byPartition.values().some(({ isStarting }) => isStarting)
+    if (id === null) return [...this.shards()].some(({ isStarting }) => isStarting)
     const shard = this.shardFor(id)
     return typeof shard === 'number' ? shard === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : shard.isStarting
   }

@@ -29,7 +29,9 @@ export const PREPARE: Readonly<Record<Neighbor, Prepare>> = {
     const topic = 'history'
     await create(deps, topic, plan.partitions)
     await fill(deps, topic, plan.partitions)
-    return () => Array.fromAsync(client.consumer({ assign: [{ topic }], until: 'end' }), ({ offset }) => offset)
+    return async () => {
+      for await (const _ of client.consumer({ assign: [{ topic }], until: 'end' }));
+    }
   },
 
   async 'bulk-load'(deps) {
