@@ -199,7 +199,10 @@ export class Client implements AsyncDisposable {
   metrics(): ClientMetrics {
     const { counts, requests, lag } = this.cluster.options.telemetry
     const bufferedBytes = [...this.producers].reduce((sum, { stats }) => sum + stats.bufferedBytes, 0)
-    return { ...counts, bufferedBytes, requests, lag }
+    const buffers = [...this.cluster.options.telemetry.buffers]
+    const prefetchedBytes = buffers.reduce((sum, { budget }) => sum + budget.bytes, 0)
+    const blockedPartitions = buffers.reduce((sum, buffer) => sum + buffer.blockedPartitions, 0)
+    return { ...counts, bufferedBytes, prefetchedBytes, blockedPartitions, requests, lag }
   }
 
   /** Whether the client was created with `openTelemetry`. */

@@ -53,6 +53,8 @@ export class Cursor {
   inFlight = false
   /** A format is loading what the next records need. */
   isLoading = false
+  /** A batch handler has failed, and its records wait for their next attempt. */
+  awaitsRetry = false
   /** The end of the backoff. */
   notBefore = 0
   failures = 0
@@ -83,6 +85,11 @@ export class Cursor {
   get wasInLog(): boolean {
     const { offset } = this.queue.fetched
     return offset > this.range.start.offset || offset <= this.logEnd
+  }
+
+  /** Whether the last fetch has reached the end of the log. */
+  get isCaughtUp(): boolean {
+    return this.logEnd >= 0 && this.queue.fetched.offset >= this.logEnd
   }
 
   /** Whether it is the current cursor of a partition that the consumer still owns. */
@@ -152,7 +159,7 @@ export class OwnedPartition implements TopicPartition {
 
   /** The highest position of its cursors, including the records in progress. */
   get reached(): number {
-    return Math.max(this.reachedEarlier, this.cursor.queue.begun, this.cursor.queue.handled)
+    return Math.max(this.reachedEarlier, this.cursor.queue.reached)
   }
 
   /**

@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, timerMs } from '@millrace/base'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { ConnectionPool } from '../cluster/connection-pool.ts'
 import { startOffsets, type StartPosition } from '../cluster/list-offsets.ts'
@@ -67,6 +67,7 @@ export class FetchLoop {
     this.fetcher = new Fetcher({ cluster, pool, signal, group, scheduler: this.scheduler, fetchLoop: this }, settings)
     if (signal.aborted) this.stop()
     else signal.addEventListener('abort', () => this.stop(), { once: true })
+    if (!signal.aborted) cluster.options.telemetry.buffers.add(this.scheduler)
   }
 
   get owned(): readonly OwnedPartition[] {
@@ -102,6 +103,12 @@ export class FetchLoop {
   /** Seeks, and resolves with the new offset. No record of the partition is dispatched meanwhile. The last of several calls wins. */
   async seek(topicPartition: TopicPartition, to: StartPosition): Promise<number> {
     const owner = this.assigned(topicPartition)
+    const isByKey = this.scheduler.mode.order === 'key'
+    if (isByKey && typeof to === 'object' && 'offset' in to && owner.cursor.queue.rewind(to.offset)) {
+      owner.seeking = null
+      this.changed()
+      return to.offset
+    }
     const seeking = this.resolveOffset(topicPartition, to)
     owner.seeking = seeking
     try {
@@ -194,9 +201,16 @@ export class FetchLoop {
     return new Promise((resolve) => void this.listeners.push(resolve))
   }
 
-  /** Resolves when a condition holds, or the consumer is closed. */
-  async until(holds: () => boolean): Promise<void> {
-    while (!this.isClosed && !holds()) await this.nextChange()
+  /** Resolves when a condition holds, the consumer is closed, or `timeoutMs` has passed. */
+  async until(holds: () => boolean, timeoutMs?: number): Promise<void> {
+    const deadline = { hasPassed: false }
+    const expire = (): void => {
+      deadline.hasPassed = true
+      this.notify()
+    }
+    const timer = timeoutMs === undefined ? null : this.deps.cluster.world.after(timerMs(timeoutMs), expire)
+    while (!this.isClosed && !deadline.hasPassed && !holds()) await this.nextChange()
+    timer?.cancel()
   }
 
   /** Called after anything that can change what is fetched or dispatched. */
@@ -214,6 +228,7 @@ export class FetchLoop {
 
   close(): void {
     this.isClosed = true
+    this.deps.cluster.options.telemetry.buffers.delete(this.scheduler)
     this.timer?.cancel()
     this.turn?.timer.cancel()
     for (const { cursor } of this.owners.values()) cursor.queue.discard()
@@ -247,10 +262,10 @@ export class FetchLoop {
   private onTurn(): void {
     const { plans = false, notifies = false } = this.turn ?? {}
     this.turn = null
-    const { mayFetch } = this.scheduler
+    this.scheduler.endTurn()
     const waitMs = this.plannedMs + Math.floor(this.owners.size / PLANNED_PER_MS) - this.deps.cluster.world.now()
-    if (plans || (mayFetch && waitMs <= 0)) this.plan()
-    else if (mayFetch) this.schedulePlan(waitMs)
+    if (plans || waitMs <= 0) this.plan()
+    else this.schedulePlan(waitMs)
     if (notifies) this.notify()
   }
 

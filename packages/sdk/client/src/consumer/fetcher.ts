@@ -20,9 +20,9 @@ type RequestedPosition = FetchPosition & { readonly cursor: Cursor }
 
 /** The interval at which a fully assigned topic is checked for new partitions. */
 const NEW_PARTITIONS_MS = 3_000
-/** How long a broker may hold a request that omits partitions. */
+/** How long a broker may hold a request that omits some of its partitions for lack of memory. */
 const PARTIAL_WAIT_MS = 50
-/** The same while a partition may be rewound, because its next request has to wait for this one. */
+/** How long it may hold one while a partition may be rewound, resumed or retried. */
 const REFETCH_WAIT_MS = 200
 /** A smaller slice of a response is copied if it has to wait, because a view keeps the whole response in memory. */
 const COPY_BELOW_FRACTION = 1 / 16
@@ -88,8 +88,15 @@ export class Fetcher {
     const brokers = new Set([...fetchable.map(readReplica), ...this.brokersInFlight]).size
     // A response may exceed the requested size by one batch, and must still fit into a frame.
     const bytes = Math.max(1, Math.floor(Math.min(plan.bytes / brokers, cluster.options.maxFrameBytes / 2)))
-    for (const [broker, ofBroker] of Map.groupBy(plan.cursors, readReplica))
-      if (!this.brokersInFlight.has(broker)) void this.sendFetch(broker, { ...plan, cursors: ofBroker, bytes })
+    for (const [broker, planned] of Map.groupBy(plan.cursors, readReplica)) {
+      if (this.brokersInFlight.has(broker)) continue
+      const omits = (others: readonly Cursor[]): boolean =>
+        others.filter((cursor) => readReplica(cursor) === broker).length > planned.length
+      // A partition's next request has to wait for this one, so idle partitions must not hold it for long.
+      const mayBeAwaited = this.settings.minBytes <= 1 && (scheduler.mayRefetch || omits(cursors))
+      const waitMs = mayBeAwaited ? REFETCH_WAIT_MS : this.settings.maxWaitMs
+      void this.sendFetch(broker, { ...plan, cursors: planned, bytes }, omits(fetchable) ? PARTIAL_WAIT_MS : waitMs)
+    }
     return dueMs
   }
 
@@ -125,17 +132,20 @@ export class Fetcher {
   }
 
   /** Never rejects. */
-  private async sendFetch(broker: number, { cursors, bytes, partitionBytes, isPartial }: FetchPlan): Promise<void> {
-    const { cluster, pool, signal, scheduler, fetchLoop } = this.deps
+  private async sendFetch(
+    broker: number,
+    { cursors, bytes, partitionBytes }: FetchPlan,
+    waitMs: number,
+  ): Promise<void> {
+    const { cluster, pool, signal, fetchLoop } = this.deps
     const { maxWaitMs, minBytes, maxPartitionBytes, committedOnly, onFetch } = this.settings
-    const waitMs = scheduler.mayRefetch && minBytes <= 1 ? REFETCH_WAIT_MS : maxWaitMs
     const sentMs = cluster.world.now()
     const positions = cursors.map((cursor) => requestedPosition(cursor, broker))
     const query = { broker, positions, maxBytes: bytes, rack: this.rackFor(cursors) }
     const options = {
       minBytes,
       committedOnly,
-      maxWaitMs: Math.min(isPartial ? PARTIAL_WAIT_MS : waitMs, maxWaitMs),
+      maxWaitMs: Math.min(waitMs, maxWaitMs),
       maxPartitionBytes: Math.min(partitionBytes, maxPartitionBytes),
     }
     this.brokersInFlight.add(broker)

@@ -1,5 +1,6 @@
 import type { BatchReader } from '../records/batch-reader.ts'
 import type { ConsumedRecord } from '../records/record.ts'
+import { Entry, EntryList, KeyQueues } from './entries.ts'
 import type { LeaderEpochs } from './leader-epochs.ts'
 
 /** A position in a log. */
@@ -14,29 +15,14 @@ export interface MemoryBudget {
   bytes: number
   /** The part held by decompressed records. */
   openBytes: number
-  /** The part of that held by entries, which cannot be released. */
+  /** The memory of entries, which cannot be released: their records, and the overhead of those that wait. */
   entryBytes: number
-}
-
-/** Records that are dispatched together: a single one, or those of a batch. */
-export interface Entry {
-  /** Empty for control records and gaps, and when they are done. */
-  records: ConsumedRecord[]
-  count: number
-  /** The position after them. */
-  next: number
-  epoch: number
-  bytes: number
-  isDone: boolean
-  /** Set if records with the same key are handled in order. */
-  key: string | null
-  /** The number of failed attempts, and when the next one is due. */
-  failures: number
-  dueMs: number
 }
 
 /** The approximate memory overhead of a record. */
 const RECORD_BYTES = 32
+/** The approximate memory of the objects of a waiting entry. It exceeds that of a small record by far. */
+const WAITING_BYTES = 400
 const NONE: ConsumedRecord[] = []
 
 /**
@@ -54,18 +40,17 @@ export class RecordQueue {
   wasRetry = false
   bytes = 0
   openBytes = 0
+  entryBytes = 0
   /** Since when the consumer has been short of memory without an entry completing; otherwise null. */
   idleSince: number | null = null
   /** The first offset seen in the last leader epoch. */
   epochStart: number
-  /** Starts at the oldest entry that is not done. */
-  readonly entries: Entry[] = []
+  readonly entries = new EntryList()
   /** Failed entries, by retry time. */
-  readonly retries: Entry[] = []
+  retries: Entry[] = []
   /** Entries that were blocked by another one with their key, and can now start. */
-  readonly ready: Entry[] = []
-  /** For each key with an entry that is not done: those that wait behind it. */
-  readonly keyQueues = new Map<string, Entry[]>()
+  ready: Entry[] = []
+  private readonly keyQueues = new KeyQueues()
   private budget: MemoryBudget
   private readonly epochs: LeaderEpochs
   private readonly chunks: BatchReader[] = []
@@ -75,11 +60,18 @@ export class RecordQueue {
   /** The leader epoch of the last batch that was opened. */
   private lastEpoch = -1
   private handledEpoch: number
+  /** The position after the last record that has become an entry. */
+  private taken: number
+  private takenEpoch: number
+  /** The highest value of `begun` before a rewind. */
+  private rewoundFrom = 0
 
   constructor(start: Position, budget: MemoryBudget, epochs: LeaderEpochs) {
     this.fetched = start
     this.handled = start.offset
     this.handledEpoch = start.epoch
+    this.taken = start.offset
+    this.takenEpoch = start.epoch
     this.epochStart = start.offset
     this.budget = budget
     this.epochs = epochs
@@ -88,6 +80,11 @@ export class RecordQueue {
 
   get position(): Position {
     return { offset: this.handled, epoch: this.handledEpoch }
+  }
+
+  /** The offset after the last record that was ever dispatched or passed. */
+  get reached(): number {
+    return Math.max(this.begun, this.rewoundFrom, this.handled)
   }
 
   get hasOpenRecords(): boolean {
@@ -100,7 +97,7 @@ export class RecordQueue {
   }
 
   get isEmpty(): boolean {
-    return !this.hasMore && this.entries.length === 0
+    return !this.hasMore && this.entries.size === 0
   }
 
   /** The size in the log of the last batch that was opened. */
@@ -148,8 +145,8 @@ export class RecordQueue {
   /** Makes an entry of the next record of the open batch, or an empty one if the batch has no records. */
   takeEntry(): Entry {
     const records = this.hasOpenRecords ? [this.batch.records[this.at] as ConsumedRecord] : NONE
-    const entry = { records, count: 0, next: 0, epoch: -1, bytes: 0, isDone: false, key: null, failures: 0, dueMs: 0 }
-    this.entries.push(entry)
+    const entry = new Entry(records, this.taken, this.takenEpoch)
+    this.entries.add(entry)
     this.attribute(entry, records.length, totalSize(records))
     return entry
   }
@@ -171,7 +168,7 @@ export class RecordQueue {
     entry.count = count
     entry.bytes = Math.min(bytes, totalSize(entry.records))
     entry.next = (records[count - 1] as ConsumedRecord).offset + 1
-    entry.epoch = this.epochBefore(entry.next)
+    this.takeUpTo(entry.next)
     this.begun = entry.next
     const openBytes = this.batch.bytes + bytes - entry.bytes
     const open = this.hasOpenRecords
@@ -179,7 +176,7 @@ export class RecordQueue {
       : { records, next }
     this.batch = { ...open, bytes: openBytes, logBytes: openBytes }
     this.at = count
-    this.budget.entryBytes -= bytes - entry.bytes
+    this.chargeEntries(entry.bytes - bytes)
   }
 
   /** Moves `handled` past a record of the only entry. */
@@ -188,92 +185,121 @@ export class RecordQueue {
     this.handledEpoch = this.epochBefore(this.handled)
   }
 
-  /**
-   * Drops the handled records of the only entry, and returns their number. The entry is done, or keeps just the first other record. The rest become the
-   * open batch again, so that a paused or failing partition can release their memory.
-   */
+  /** Finishes the handled records of the only entry, if any, and returns their number. The others are open again. */
   splitAtHandled(entry: Entry): number {
-    const count = entry.records.findLastIndex(({ offset }) => offset < this.handled) + 1
-    const first = entry.records[count]
-    if (count > 0) entry.failures = 0
-    if (first === undefined) {
-      this.done(entry)
-      return count
-    }
-    this.shorten(entry, count + 1)
-    const freed = entry.bytes - recordSize(first)
-    this.charge(0, -freed)
-    this.budget.entryBytes -= freed
-    if (count > 0) this.idleSince = null
-    Object.assign(entry, {
-      records: [first],
-      count: 1,
-      bytes: entry.bytes - freed,
-      epoch: this.epochs.before(entry.next),
-    })
+    const { handled, handledEpoch } = this
+    const count = entry.records.findLastIndex(({ offset }) => offset < handled) + 1
+    if (count === 0) return 0
+    this.shorten(entry, count)
+    // The handler may have marked an offset in a gap after its last record.
+    if (this.taken < handled) [this.taken, this.takenEpoch] = [handled, handledEpoch]
+    this.done(entry)
     return count
   }
 
-  /** The same as `done` and `takeEntry(1)`, but faster, because the entry is reused. False unless it is the only one, and two more records follow in its batch. */
+  /**
+   * Does the same as `done` and `takeEntry`, but faster, because the entry is reused. Returns false unless it is the
+   * only one, and two more records follow in its batch.
+   */
   advance(entry: Entry): boolean {
     const { records } = this.batch
-    if (this.entries.length !== 1 || this.entries[0] !== entry || this.at + 1 >= records.length) return false
+    if (this.entries.size !== 1 || entry.isDone || this.at + 1 >= records.length) return false
     const record = records[this.at++] as ConsumedRecord
-    this.handled = entry.next
-    this.handledEpoch = entry.epoch
+    this.handled = this.taken
+    this.handledEpoch = this.takenEpoch
     this.idleSince = null
     entry.records[0] = record
     entry.next = record.offset + 1
+    this.taken = entry.next
     this.begun = entry.next
     return true
   }
 
   done(entry: Entry): void {
     if (entry.isDone) return
-    entry.isDone = true
+    if (entry.older === null) {
+      this.handled = entry.newer?.from ?? this.taken
+      this.handledEpoch = entry.newer?.fromEpoch ?? this.takenEpoch
+    }
+    this.remove(entry)
     entry.records = NONE
     this.idleSince = null
-    this.charge(0, -entry.bytes)
-    this.budget.entryBytes -= entry.bytes
-    for (let first = this.entries[0]; first?.isDone === true; first = this.entries[0]) {
-      this.handled = first.next
-      this.handledEpoch = first.epoch
-      this.entries.shift()
-    }
   }
 
   /** A `dueMs` of 0 requeues an entry that the application never received. */
   retry(entry: Entry, dueMs: number): void {
-    // A view would keep the whole fetch response in memory.
-    if (dueMs > 0 && entry.failures++ === 0 && entry.records.length === 1) copyBytes(entry.records[0] as ConsumedRecord)
+    if (dueMs > 0 && entry.failures++ === 0 && entry.count === 1) {
+      this.chargeOverhead(entry)
+      copyBytes(entry.records[0] as ConsumedRecord)
+    }
     entry.dueMs = dueMs
     this.retries.splice(this.retries.findLastIndex((other) => other.dueMs <= dueMs) + 1, 0, entry)
   }
 
+  /** Orders the newest entry after the others with its key, and returns whether it has to wait for them. */
+  enqueueByKey(entry: Entry, key: string, running: ReadonlySet<string>): boolean {
+    entry.key = key
+    if (!this.keyQueues.add(entry, key, running)) return false
+    this.chargeOverhead(entry)
+    const isAmongFinished = entry.next - this.handled > 2 * this.entries.size + 100
+    if (isAmongFinished) copyBytes(entry.records[0] as ConsumedRecord)
+    return true
+  }
+
   /** Unblocks the next entry with this key. */
   releaseKey(key: string): void {
-    const next = this.keyQueues.get(key)?.shift()
-    if (next === undefined) this.keyQueues.delete(key)
-    else this.ready.push(next)
+    const next = this.keyQueues.release(key)
+    if (next !== null) this.ready.push(next)
+  }
+
+  /**
+   * Seeks among the records that key order has dispatched: those from `offset` on are fetched again, and unfinished
+   * ones before it stay. It never moves forward, because several handlers may each seek to their own record. Returns
+   * false for other offsets, and for one that only skips the last record.
+   */
+  rewind(offset: number): boolean {
+    const { handled, reached } = this
+    if (offset < handled || offset > reached || (offset === reached && offset <= handled + 1)) return false
+    if (offset >= this.taken) return true
+    this.rewoundFrom = reached
+    this.begun = Math.min(this.begun, offset)
+    this.removeFrom(offset)
+    if (this.entries.size > 0) this.takeUpTo(offset)
+    else [this.taken, this.takenEpoch] = [handled, this.handledEpoch]
+    this.trim()
+    return true
   }
 
   /** Frees the records that are not entries yet. They are fetched again. */
   trim(): void {
-    const last = this.entries.at(-1)
     this.charge(this.openBytes - this.bytes, 0)
     this.chunks.length = 0
     this.closeBatch()
-    this.fetched = last === undefined ? this.position : { offset: last.next, epoch: last.epoch }
+    this.fetched = { offset: this.taken, epoch: this.takenEpoch }
   }
 
   /** Frees everything. `handled` is kept, and later changes to the queue are ignored. */
   discard(): void {
     this.trim()
-    this.budget.entryBytes -= this.openBytes
-    this.charge(0, -this.openBytes)
+    this.removeFrom(0)
     this.budget = { bytes: 0, openBytes: 0, entryBytes: 0 }
-    for (const list of [this.entries, this.retries, this.ready]) list.length = 0
-    this.keyQueues.clear()
+  }
+
+  /** Discards the entries from an offset on. They count as done, so the results of their handlers are ignored. */
+  private removeFrom(offset: number): void {
+    const { entries } = this
+    while (entries.newest !== null && (entries.newest.records[0]?.offset ?? offset) >= offset)
+      this.remove(entries.newest)
+    this.retries = this.retries.filter(({ isDone }) => !isDone)
+    this.ready = this.ready.filter(({ isDone }) => !isDone)
+    this.keyQueues.prune(entries)
+  }
+
+  private remove(entry: Entry): void {
+    entry.isDone = true
+    this.entries.remove(entry)
+    this.charge(0, -entry.bytes)
+    this.chargeEntries(-entry.bytes - entry.overhead)
   }
 
   /** Accounts for the next records of the open batch, which were appended to an entry. */
@@ -281,12 +307,17 @@ export class RecordQueue {
     const { batch } = this
     this.at += count
     batch.bytes -= bytes
-    this.budget.entryBytes += bytes
+    this.chargeEntries(bytes)
     entry.bytes += bytes
     entry.count += count
     entry.next = this.hasOpenRecords ? (entry.records[entry.count - 1] as ConsumedRecord).offset + 1 : batch.next
-    entry.epoch = this.epochBefore(entry.next)
+    this.takeUpTo(entry.next)
     if (!this.hasOpenRecords) this.closeBatch()
+  }
+
+  private takeUpTo(offset: number): void {
+    this.taken = offset
+    this.takenEpoch = this.epochBefore(offset)
   }
 
   private epochBefore(offset: number): number {
@@ -297,6 +328,16 @@ export class RecordQueue {
     this.charge(0, -this.batch.bytes)
     this.batch.bytes = 0
     this.batch.records = NONE
+  }
+
+  private chargeOverhead(entry: Entry): void {
+    this.chargeEntries(WAITING_BYTES - entry.overhead)
+    entry.overhead = WAITING_BYTES
+  }
+
+  private chargeEntries(bytes: number): void {
+    this.entryBytes += bytes
+    this.budget.entryBytes += bytes
   }
 
   private charge(fetchedBytes: number, openBytes: number): void {
@@ -319,9 +360,13 @@ function recordSize({ key, value, headers }: ConsumedRecord): number {
   return bytes
 }
 
-/** Mutates the record, because a decoder tracks it by identity. */
+/**
+ * Copies the bytes of a record that has to wait, because a view keeps its whole fetch response or buffer pool in memory.
+ * It mutates the record, because a decoder tracks it by identity.
+ */
 function copyBytes(record: ConsumedRecord): void {
-  const own = (bytes: Uint8Array | null): Uint8Array | null => (bytes === null ? null : Buffer.from(bytes))
+  const own = (bytes: Uint8Array | null): Uint8Array | null =>
+    bytes === null ? null : Buffer.from(new Uint8Array(bytes).buffer)
   const headers = record.headers.map(({ key, value }) => ({ key, value: own(value) }))
   Object.assign(record, { key: own(record.key), value: own(record.value), headers })
 }

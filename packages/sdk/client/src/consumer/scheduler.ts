@@ -1,6 +1,8 @@
 import type { ConsumedRecord } from '../records/record.ts'
 import type { Cursor, OwnedPartition } from './cursor.ts'
-import type { MemoryBudget, Entry } from './queue.ts'
+import type { Entry } from './entries.ts'
+import type { MemoryBudget } from './queue.ts'
+import { RoundRobin } from './round-robin.ts'
 
 /** An entry that the application is handling. */
 export interface Task {
@@ -29,20 +31,19 @@ export interface FetchPlan {
   /** For all requests together, and for each partition. */
   readonly bytes: number
   readonly partitionBytes: number
-  /** Others were omitted for lack of memory. They must not wait long for these requests. */
-  readonly isPartial: boolean
 }
 
-/** With key order, the maximum number of records that are read ahead of one that is not done. */
-const MAX_READ_AHEAD = 10_000
+/** The reserve is used once the buffer has been full for this long. A quick application makes room before that. */
+const RESERVE_AFTER_MS = 50
 /** A partition releases its memory when others have been starved for this long. */
 const STALL_MS = 2_000
 
 /**
  * Decides what is dispatched and what is fetched. It has no clock and sends nothing.
  *
- * Half of `prefetchBytes` is for buffered records, the other half for requests in flight. Above half, only partitions without records are fetched, and only
- * if the application is idle. Above three quarters, slow or stalled partitions release their records.
+ * While less than half of `prefetchBytes` is buffered, all partitions are fetched. Above half, only those that have few
+ * records are. A backlog never gets the last eighth, which is the reserve for partitions that keep up and for other
+ * topics. If the application is idle above three quarters, slow or stalled partitions release their records.
  */
 export class Scheduler {
   readonly budget: MemoryBudget = { bytes: 0, openBytes: 0, entryBytes: 0 }
@@ -54,14 +55,16 @@ export class Scheduler {
   private readonly maxTaskBytes: number
   /** Called with each batch that is opened. Its records wait if it sets `isLoading`. */
   private readonly opened: (cursor: Cursor, records: readonly ConsumedRecord[]) => void
-  /** The cursors that have records, in round-robin order. */
-  private readonly waiting = new Set<Cursor>()
-  /** A loop gets all records of a batch before those of another partition. */
+  private readonly waiting = new RoundRobin()
+  /** A loop over records stays with this cursor until `endTurn`, which is faster than a change after each record. */
   private current: Cursor | null = null
   /** A single record above the limit must not hold up the other partitions. */
   private largestRecord = 0
   /** Since when the memory limit has kept an idle application from getting records. */
   private shortSince: number | null = null
+  /** Since when half of the memory has been in use, and whether that is long enough to use the reserve. */
+  private fullSince: number | null = null
+  private usesReserve = false
   private turns = 0
 
   constructor(prefetchBytes: number, opened: Scheduler['opened'], maxTaskBytes = Number.POSITIVE_INFINITY) {
@@ -70,9 +73,9 @@ export class Scheduler {
     this.opened = opened
   }
 
-  /** Whether a fetch can be due. */
-  get mayFetch(): boolean {
-    return this.isStarving || this.budget.bytes < this.half
+  /** The number of partitions whose next records cannot start, because unfinished ones hold their memory. */
+  get blockedPartitions(): number {
+    return this.waiting.cursors.filter((cursor) => !this.hasEntryMemory(cursor) || this.isOutOfMemory(cursor)).length
   }
 
   /** Whether the next task is from the same batch as the last one. */
@@ -93,14 +96,19 @@ export class Scheduler {
 
   /** Starts the next task, if there is one. Throws `ProtocolError` at a corrupt batch. */
   take(nowMs: number): Task | null {
-    const task = (this.isInBatch ? this.begin(this.current as Cursor, nowMs) : null) ?? this.beginNext(nowMs)
+    const task = (this.current === null ? null : this.begin(this.current, nowMs)) ?? this.beginNext(nowMs)
     this.isStarving = task === null
     return task
   }
 
+  /** Gives the next partition its turn in a loop over records. */
+  endTurn(): void {
+    this.current = null
+  }
+
   /** Passes the record of a loop's task, and gives the task the next one of its batch. False if that needs `take`. */
   advance({ cursor: { owner, queue }, entry }: Task): boolean {
-    if (owner.state !== 'reading' || !mayDispatch(owner) || !queue.advance(entry)) return false
+    if (this.current === null || owner.state !== 'reading' || !mayDispatch(owner) || !queue.advance(entry)) return false
     owner.firstUncommitted ??= queue.position
     return true
   }
@@ -109,10 +117,10 @@ export class Scheduler {
   end({ cursor, entry }: Task, dueMs: number | null): void {
     const { owner } = cursor
     owner.running--
-    if (dueMs !== null && cursor.isLive) cursor.queue.retry(entry, dueMs)
+    if (dueMs !== null && !entry.isDone) cursor.queue.retry(entry, dueMs)
     if (entry.key === null) return
     owner.runningKeys.delete(entry.key)
-    if (entry.isDone || !cursor.isLive) owner.cursor.queue.releaseKey(entry.key)
+    if (entry.isDone) owner.cursor.queue.releaseKey(entry.key)
   }
 
   /** Whether a partition that is being revoked has no more work. */
@@ -122,26 +130,11 @@ export class Scheduler {
 
   /** Frees memory that others need. Returns the time at which something is due without another change. */
   review(cursors: readonly Cursor[], nowMs: number): number {
-    const { openBytes } = this.budget
-    if (this.budget.bytes >= this.half && cursors.some(({ owner }) => !owner.isPaused))
-      for (const { owner, queue } of this.waiting) if (owner.isPaused) queue.trim()
-    if (this.budget.bytes < this.limit) this.shortSince = null
-    if (!this.isStarving) return Number.POSITIVE_INFINITY
-    const isShort =
-      this.budget.bytes >= this.limit && cursors.some((one) => this.isStarved(one, cursors) || this.isOutOfMemory(one))
-    let dueMs = Number.POSITIVE_INFINITY
-    for (const cursor of this.waiting) {
-      const { owner, queue } = cursor
-      if (owner.state === 'reading' && mayDispatch(owner)) dueMs = Math.min(dueMs, queue.retries[0]?.dueMs ?? dueMs)
-      if (!isShort || !queue.hasMore || this.takesMore(cursor)) continue
-      queue.idleSince ??= nowMs
-      if (this.isStalled(cursor, nowMs)) queue.trim()
-      else dueMs = Math.min(dueMs, queue.idleSince + STALL_MS)
-    }
-    this.shortSince = isShort ? (this.shortSince ?? nowMs) : null
-    if (this.shortSince !== null && nowMs - this.shortSince >= STALL_MS) this.freeMemory()
-    // What was freed may let a batch be opened.
-    return this.budget.openBytes < openBytes ? nowMs : Math.min(dueMs, (this.shortSince ?? dueMs) + STALL_MS)
+    const dueMs = this.reviewStalls(cursors, nowMs)
+    this.fullSince = this.budget.bytes < this.half ? null : (this.fullSince ?? nowMs)
+    const reserveMs = (this.fullSince ?? Number.POSITIVE_INFINITY) + RESERVE_AFTER_MS
+    this.usesReserve = nowMs >= reserveMs
+    return this.usesReserve ? dueMs : Math.min(dueMs, reserveMs)
   }
 
   /** Whether more records of a cursor are wanted, if there is memory for them. */
@@ -155,35 +148,67 @@ export class Scheduler {
   /** Chooses among the wanted cursors that can be fetched now. */
   plan(wanted: readonly Cursor[], all: readonly Cursor[]): FetchPlan {
     const byTurn = (a: Cursor, b: Cursor): number => a.owner.turn - b.owner.turn
+    const backlogRoom = 2 * this.half - this.reserve - this.budget.bytes
     if (this.budget.bytes < this.half)
-      return { cursors: wanted.toSorted(byTurn), bytes: this.half, partitionBytes: this.half, isPartial: false }
+      return { cursors: wanted.toSorted(byTurn), bytes: Math.min(this.half, backlogRoom), partitionBytes: this.half }
     const hasCapacity = this.isStarving && this.budget.bytes < this.limit
-    const cursors = hasCapacity ? wanted.filter((cursor) => this.isStarved(cursor, all)).sort(byTurn) : []
-    const bytes = this.half / 2
-    return { cursors, bytes, partitionBytes: bytes / cursors.length, isPartial: cursors.length < wanted.length }
+    const hasReserve = this.usesReserve && this.budget.bytes < 2 * this.half
+    const smallTopics = hasReserve ? topicsWithinShare(all, this.reserve) : null
+    const isDue = (cursor: Cursor): boolean => {
+      const keepsUp = hasReserve && cursor.isCaughtUp
+      if (!this.isStarved(cursor, all)) return keepsUp && cursor.queue.bytes < this.reserve / all.length
+      return hasCapacity || keepsUp || (smallTopics !== null && (backlogRoom > 0 || smallTopics.has(cursor.topic)))
+    }
+    const cursors = wanted.filter(isDue).sort(byTurn)
+    const bytes = hasCapacity
+      ? Math.min(this.half / 2, Math.max(this.reserve, backlogRoom))
+      : Math.min(this.reserve / 2, backlogRoom + this.reserve)
+    // Most of many partitions are idle, so equal parts would be needlessly small.
+    return { cursors, bytes, partitionBytes: bytes / Math.min(cursors.length, 16) }
+  }
+
+  private get reserve(): number {
+    return this.half / 4
   }
 
   private get limit(): number {
     return 1.5 * this.half + this.largestRecord
   }
 
+  private reviewStalls(cursors: readonly Cursor[], nowMs: number): number {
+    const { openBytes } = this.budget
+    if (this.budget.bytes >= this.half && cursors.some(({ owner }) => !owner.isPaused))
+      for (const { owner, queue } of this.waiting.cursors) if (owner.isPaused) queue.trim()
+    if (this.budget.bytes < this.limit) this.shortSince = null
+    if (!this.isStarving) return Number.POSITIVE_INFINITY
+    const isShort =
+      this.budget.bytes >= this.limit && cursors.some((one) => this.isStarved(one, cursors) || this.isOutOfMemory(one))
+    let dueMs = Number.POSITIVE_INFINITY
+    for (const cursor of this.waiting.cursors) {
+      const { owner, queue } = cursor
+      if (owner.state === 'reading' && mayDispatch(owner)) dueMs = Math.min(dueMs, queue.retries[0]?.dueMs ?? dueMs)
+      if (!isShort || !queue.hasMore || this.takesMore(cursor)) continue
+      queue.idleSince ??= nowMs
+      if (this.isStalled(cursor, nowMs)) queue.trim()
+      else dueMs = Math.min(dueMs, queue.idleSince + STALL_MS)
+    }
+    this.shortSince = isShort ? (this.shortSince ?? nowMs) : null
+    if (this.shortSince !== null && nowMs - this.shortSince >= STALL_MS) this.freeMemory()
+    // What was freed may let a batch be opened.
+    return this.budget.openBytes < openBytes ? nowMs : Math.min(dueMs, (this.shortSince ?? dueMs) + STALL_MS)
+  }
+
   /** Slow handlers could take hours to free the memory. The largest queues that wait for them release as much as is needed. */
   private freeMemory(): void {
     this.shortSince = null
-    for (const cursor of [...this.waiting].sort((a, b) => b.queue.bytes - a.queue.bytes))
+    for (const cursor of this.waiting.cursors.sort((a, b) => b.queue.bytes - a.queue.bytes))
       if (this.budget.bytes >= this.limit && !this.takesMore(cursor)) cursor.queue.trim()
   }
 
   private beginNext(nowMs: number): Task | null {
-    for (const cursor of this.waiting) {
-      const task = this.begin(cursor, nowMs)
-      if (task !== null || cursor.queue.isEmpty) this.waiting.delete(cursor)
-      if (task === null) continue
-      this.waiting.add(cursor)
-      this.current = this.mode.order === 'loop' && this.mode.records === 1 ? cursor : null
-      return task
-    }
-    return null
+    const task = this.waiting.next((cursor) => this.begin(cursor, nowMs))
+    this.current = task !== null && this.mode.order === 'loop' && this.mode.records === 1 ? task.cursor : null
+    return task
   }
 
   private begin(cursor: Cursor, nowMs: number): Task | null {
@@ -249,7 +274,7 @@ export class Scheduler {
     while (this.takesMore(cursor)) {
       if (!queue.hasOpenRecords) {
         const { handled } = queue
-        const records = this.budget.openBytes < this.limit ? queue.open() : []
+        const records = this.mayOpen(cursor) ? queue.open() : []
         if (records.length === 0 && queue.handled > handled) this.mode.skipped?.(cursor, handled)
         if (records.length === 0) return undefined
         this.opened(cursor, records)
@@ -258,28 +283,34 @@ export class Scheduler {
       const entry = queue.takeEntry()
       const { key } = entry.records[0] as ConsumedRecord
       if (this.mode.order !== 'key' || key === null) return entry
-      entry.key = Buffer.from(key).toString('latin1')
-      const line = queue.keyQueues.get(entry.key) ?? []
-      const mustWait = queue.keyQueues.has(entry.key) || owner.runningKeys.has(entry.key)
-      queue.keyQueues.set(entry.key, line)
-      if (!mustWait) return entry
-      line.push(entry)
+      if (!queue.enqueueByKey(entry, Buffer.from(key).toString('latin1'), owner.runningKeys)) return entry
     }
     return undefined
   }
 
   /** Whether a further record of the cursor could become an entry now. */
-  private takesMore({ owner, queue, isLoading }: Cursor): boolean {
+  private takesMore(cursor: Cursor): boolean {
+    const { owner, queue } = cursor
     const { order } = this.mode
-    if (isLoading || owner.state !== 'reading' || !mayDispatch(owner)) return false
-    if (order !== 'key') return queue.retries.length === 0 && (order === 'loop' || owner.running === 0)
-    // Entries keep their memory until they are done, so partitions whose records fail must leave some to the others.
-    const maxBytes = queue.retries.length > 0 ? this.half / 2 : this.half
-    return queue.entries.length === 0 || (this.budget.entryBytes < maxBytes && queue.entries.length < MAX_READ_AHEAD)
+    if (cursor.isLoading || cursor.awaitsRetry || owner.state !== 'reading' || !mayDispatch(owner)) return false
+    if (order === 'key') return this.hasEntryMemory(cursor)
+    return queue.retries.length === 0 && (order === 'loop' || owner.running === 0)
+  }
+
+  /** Entries keep their memory until they are done, so partitions with slow or failing keys leave some to the others. */
+  private hasEntryMemory({ queue }: Cursor): boolean {
+    const { entryBytes } = this.budget
+    if (this.mode.order !== 'key' || queue.entries.size === 0) return true
+    if (entryBytes < (queue.retries.length > 0 ? this.half / 2 : this.half)) return true
+    return queue.entryBytes < this.reserve / 16 && entryBytes < this.half + this.reserve
+  }
+
+  private mayOpen({ isCaughtUp }: Cursor): boolean {
+    return this.budget.openBytes < this.limit + (isCaughtUp ? this.reserve : 0)
   }
 
   private isOutOfMemory(cursor: Cursor): boolean {
-    return this.budget.openBytes >= this.limit && cursor.queue.hasMore && this.takesMore(cursor)
+    return !this.mayOpen(cursor) && cursor.queue.hasMore && this.takesMore(cursor)
   }
 
   /** Whether the cursor has nothing to hand out, and less than its share of the memory. */
@@ -292,8 +323,15 @@ export class Scheduler {
   private isStalled(cursor: Cursor, nowMs: number): boolean {
     const { retries, idleSince } = cursor.queue
     const isLong = idleSince !== null && nowMs - idleSince >= STALL_MS
-    return (isLong || retries.length > 0) && !this.takesMore(cursor)
+    return (isLong || retries.length > 0 || (cursor.awaitsRetry && cursor.queue.hasMore)) && !this.takesMore(cursor)
   }
+}
+
+/** The topics whose records hold less than an equal part of `bytes`. */
+function topicsWithinShare(cursors: readonly Cursor[], bytes: number): ReadonlySet<string> {
+  const held = new Map<string, number>()
+  for (const { topic, queue } of cursors) held.set(topic, (held.get(topic) ?? 0) + queue.bytes)
+  return new Set([...held].flatMap(([topic, own]) => (own < bytes / held.size ? [topic] : [])))
 }
 
 /** Whether the application may get records of this partition now. */

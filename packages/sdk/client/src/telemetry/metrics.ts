@@ -61,6 +61,10 @@ export interface MemberLag extends ConsumerLag {
 export interface ClientMetrics extends Readonly<ClientCounts> {
   /** The memory of records that producers have accepted and that have no result yet. */
   readonly bufferedBytes: number
+  /** The memory of records that consumers have fetched and not yet handled. `prefetchBytes` limits it for each one. */
+  readonly prefetchedBytes: number
+  /** The number of partitions whose next records cannot start, because unfinished ones have filled their memory. */
+  readonly blockedPartitions: number
   readonly requests: readonly RequestMetrics[]
   /** The lag of the partitions that group members of this client read, as of the last fetch. */
   readonly lag: readonly MemberLag[]

@@ -123,6 +123,8 @@ export class Telemetry {
   readonly counts: ClientCounts = noCounts()
   /** The lag of each member of a group. */
   readonly lags = new Set<() => readonly MemberLag[]>()
+  /** The record buffer of each consumer. */
+  readonly buffers = new Set<{ readonly budget: { readonly bytes: number }; readonly blockedPartitions: number }>()
   /** Null without a logger. */
   readonly log: Log | null
   private readonly histograms = new Map<string, RequestHistogram>()

@@ -13,13 +13,13 @@ export const CONSUMER_BUGS: readonly PlantedBug[] = [
     bug('a paused partition hands out what it has fetched', [SCHEDULER, '&& !isPaused && ', '&& ']),
     bug('a consumer fetches although its memory is full', [
       SCHEDULER,
-      'if (this.budget.bytes < this.half)\n',
-      'if (this.budget.bytes >= 0)\n',
+      'if (this.budget.bytes < this.half)\n      return { cursors: wanted.toSorted(byTurn), bytes: Math.min(this.half, backlogRoom),',
+      'if (this.budget.bytes >= 0)\n      return { cursors: wanted.toSorted(byTurn), bytes: this.half,',
     ]),
     bug('a partition that does not move keeps the others from being fetched', [
       SCHEDULER,
-      'const hasCapacity = this.isStarving && ',
-      'const hasCapacity = false && ',
+      'wanted.filter(isDue)',
+      'wanted.filter(() => false)',
     ]),
   ].map((one) => rare('consumers', one)),
   rare(

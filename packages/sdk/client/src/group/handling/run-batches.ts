@@ -1,5 +1,5 @@
-import { timerMs } from '@millrace/base'
 import type { Cursor, OwnedPartition } from '../../consumer/cursor.ts'
+import type { FetchLoop } from '../../consumer/fetch-loop.ts'
 import type { Task } from '../../consumer/scheduler.ts'
 import { isFinal } from '../../errors.ts'
 import { withDefaults } from '../../options.ts'
@@ -32,18 +32,18 @@ export async function runBatches<K, V>(
   const { world } = cluster
   const { counts } = cluster.options.telemetry
   const retryDelay = typeof retry === 'function' ? retry : exponentialDelay(world, retry)
-  /** The last failure of a handler that has also called `seek`, which discards the entry that counts the attempts. */
-  const failedWithSeek = new WeakMap<OwnedPartition, { readonly offset: number; readonly failures: number }>()
+  /** The first unhandled record of each partition whose last call has failed, and how often it has failed. */
+  const lastFailures = new WeakMap<OwnedPartition, { readonly offset: number; readonly failures: number }>()
   let running = 0
 
-  /** Resolves with the time at which the unhandled records are due again. Rejects with an error that stops the consumer. */
-  const attempt = async (task: Task): Promise<number> => {
+  /** Rejects with an error that stops the consumer. */
+  const attempt = async (task: Task): Promise<void> => {
     const { cursor, entry } = task
     const { owner } = cursor
-    const earlier = failedWithSeek.get(owner)
-    if (earlier !== undefined && earlier.offset === entry.records[0]?.offset) entry.failures = earlier.failures
-    failedWithSeek.delete(owner)
     const { records } = entry
+    const earlier = lastFailures.get(owner)
+    if (earlier !== undefined && earlier.offset === records[0]?.offset) entry.failures = earlier.failures
+    lastFailures.delete(owner)
     const failure = await deliver(task, { fetchLoop, decoder }, mark, handler).then(
       () => null,
       (error: unknown) => ({ error }),
@@ -53,33 +53,23 @@ export async function runBatches<K, V>(
     if (failure === null) {
       // The handler may be waiting for a larger batch. Fetching again also keeps it from spinning.
       if (handled === 0 && cursor.isLive) fetchLoop.refetch(cursor)
-      return 0
+      return
     }
     counts.handlerErrors++
     const failed = records.find(({ offset }) => offset >= cursor.queue.handled)
-    if (failed !== records[0]) entry.failures = 0
-    const delayMs = owner.isHeld ? retryDelay(failure.error, entry.failures + 1) : null
+    const failures = failed === records[0] ? entry.failures + 1 : 1
+    const delayMs = owner.isHeld ? retryDelay(failure.error, failures) : null
     if (delayMs === null || !Number.isFinite(delayMs)) throw failure.error
-    const dueMs = world.now() + delayMs
-    if (!cursor.isLive || owner.seeking !== null) {
-      if (failed !== undefined) failedWithSeek.set(owner, { offset: failed.offset, failures: entry.failures + 1 })
-      await backOff(owner, delayMs)
-    }
-    return dueMs
-  }
-  /** Ends early for a rebalance or a close. */
-  const backOff = async (owner: OwnedPartition, delayMs: number): Promise<void> => {
-    let isDue = false
-    const timer = world.after(timerMs(delayMs), () => {
-      isDue = true
-      fetchLoop.changed()
-    })
-    await fetchLoop.until(() => isDue || owner.state !== 'reading')
-    timer.cancel()
+    if (failed !== undefined) lastFailures.set(owner, { offset: failed.offset, failures })
+    const hasSought = !cursor.isLive || owner.seeking !== null
+    // The handler may have changed the records, so the next attempt gets them from the log.
+    if (failed !== undefined && cursor.isLive) fetchLoop.refetch(cursor)
+    if (hasSought) await fetchLoop.until(() => owner.state !== 'reading', delayMs)
+    else if (failed !== undefined) void delayRetry(fetchLoop, owner.cursor, delayMs)
   }
   const handle = async (task: Task): Promise<void> => {
     await attempt(task).then(
-      (dueMs) => fetchLoop.end(task, task.entry.isDone ? null : dueMs),
+      () => fetchLoop.end(task),
       (error: unknown) => fetchLoop.failed(task, error),
     )
     running--
@@ -98,6 +88,14 @@ export async function runBatches<K, V>(
   fetchLoop.scheduler.mode = { records: maxBatchRecords, order: 'partition', asBuffers: true, skipped }
   await fetchLoop.until(begin)
   await close()
+}
+
+/** Holds back the records of a cursor while other partitions continue. A seek ends the delay. */
+async function delayRetry(fetchLoop: FetchLoop, cursor: Cursor, delayMs: number): Promise<void> {
+  cursor.awaitsRetry = true
+  await fetchLoop.until(() => !cursor.isLive, delayMs)
+  cursor.awaitsRetry = false
+  fetchLoop.changed()
 }
 
 async function deliver<K, V>(

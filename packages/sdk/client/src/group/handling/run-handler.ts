@@ -49,7 +49,7 @@ export async function runHandler<K, V>(
     const { failures, record } = retried
     // Operators skip to the offset after a `DecodingError`. With key order, records before it may not be handled yet.
     const isUndecodable = error instanceof DecodingError && error.record === record
-    if (isUndecodable && deadLetters === null && cursor.queue.entries[0] !== entry)
+    if (isUndecodable && deadLetters === null && cursor.queue.entries.oldest !== entry)
       return world.now() + backoff({ world, ...AWAIT_EARLIER }, entry.failures)
     counts.handlerErrors++
     // A missing permission is not the record's fault, and would fail every other record, too.

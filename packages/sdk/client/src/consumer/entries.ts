@@ -1,0 +1,105 @@
+import type { ConsumedRecord } from '../records/record.ts'
+
+/** Records that are dispatched together: a single one, or a batch. */
+export class Entry {
+  /** The list is empty for control records and gaps, and once the records are handled. */
+  records: ConsumedRecord[]
+  count = 0
+  /** The position before the records. It can be committed when all earlier entries are done. */
+  readonly from: number
+  readonly fromEpoch: number
+  /** The offset after the records. */
+  next: number
+  bytes = 0
+  /** The memory of the entry's own objects, which counts once it has had to wait. */
+  overhead = 0
+  isDone = false
+  /** The key, if records with the same key are handled in order. */
+  key: string | null = null
+  /** The number of failed attempts, and when the next one is due. */
+  failures = 0
+  dueMs = 0
+  /** The neighbors in an `EntryList`, and the successor in `KeyQueues`. */
+  older: Entry | null = null
+  newer: Entry | null = null
+  nextOfKey: Entry | null = null
+
+  constructor(records: ConsumedRecord[], from: number, fromEpoch: number) {
+    this.records = records
+    this.from = from
+    this.fromEpoch = fromEpoch
+    this.next = from
+  }
+}
+
+/** The unfinished entries of a partition in offset order. Finished ones leave from any position, and hold no memory. */
+export class EntryList {
+  oldest: Entry | null = null
+  newest: Entry | null = null
+  size = 0
+
+  add(entry: Entry): void {
+    entry.older = this.newest
+    if (this.newest === null) this.oldest = entry
+    else this.newest.newer = entry
+    this.newest = entry
+    this.size++
+  }
+
+  remove(entry: Entry): void {
+    const { older, newer } = entry
+    if (older === null) this.oldest = newer
+    else older.newer = newer
+    if (newer === null) this.newest = older
+    else newer.older = older
+    entry.older = null
+    entry.newer = null
+    this.size--
+  }
+}
+
+/** For each key with an unfinished entry, the later entries that wait for it. Lists are linked because they get long. */
+export class KeyQueues {
+  private readonly queues = new Map<string, { first: Entry | null; last: Entry | null }>()
+
+  /** Returns whether the entry has to wait. It also waits if its key is among the running ones. */
+  add(entry: Entry, key: string, running: ReadonlySet<string>): boolean {
+    const queue = this.queues.get(key)
+    if (queue === undefined) {
+      const first = running.has(key) ? entry : null
+      this.queues.set(key, { first, last: first })
+      return first !== null
+    }
+    if (queue.last === null) queue.first = entry
+    else queue.last.nextOfKey = entry
+    queue.last = entry
+    return true
+  }
+
+  /** Returns the entry that may start now that the previous one with this key has ended. */
+  release(key: string): Entry | null {
+    const queue = this.queues.get(key)
+    const entry = queue?.first ?? null
+    if (queue === undefined || entry === null) {
+      this.queues.delete(key)
+      return null
+    }
+    queue.first = entry.nextOfKey
+    if (queue.first === null) queue.last = null
+    return entry
+  }
+
+  /** Removes the entries that a seek has discarded, which are the last of their keys. */
+  prune(remaining: EntryList): void {
+    const newestOfKey = new Map<string | null, Entry>()
+    for (let entry = remaining.oldest; entry !== null; entry = entry.newer) newestOfKey.set(entry.key, entry)
+    for (const [key, queue] of this.queues) {
+      const last = newestOfKey.get(key)
+      if (last === undefined) this.queues.delete(key)
+      else {
+        last.nextOfKey = null
+        this.queues.set(key, queue.first?.isDone === false ? { first: queue.first, last } : { first: null, last: null })
+      }
+    }
+  }
+}
