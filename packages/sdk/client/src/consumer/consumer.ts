@@ -68,11 +68,15 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
     signal.addEventListener('abort', stopped, { once: true })
   }
 
-  /** The next offset of each assigned partition, after gaps and control records. Empty until the first record is requested. */
+  /**
+   * The next offset of each assigned partition, after gaps and control records. The list is empty until the first record
+   * is requested. It omits a partition whose start is not known yet, for example because it has no leader.
+   */
   get position(): readonly ConsumerPosition[] {
     const { current } = this.loop
-    return this.fetchLoop.owned.map(({ topic, partition, cursor }) => {
-      return { topic, partition, offset: current?.cursor === cursor ? current.entry.next : cursor.queue.handled }
+    return this.fetchLoop.owned.flatMap(({ topic, partition, cursor }) => {
+      const offset = current?.cursor === cursor ? current.entry.next : cursor.knownOffset
+      return offset === null ? [] : [{ topic, partition, offset }]
     })
   }
 

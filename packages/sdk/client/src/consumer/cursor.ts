@@ -87,6 +87,13 @@ export class Cursor {
     return offset > this.range.start.offset || offset <= this.logEnd
   }
 
+  /** The offset of the first unhandled record, or null while the start has yet to be looked up. */
+  get knownOffset(): number | null {
+    const start = this.range.unresolvedStart
+    if (start === null) return this.queue.handled
+    return typeof start === 'object' && 'offset' in start ? start.offset : null
+  }
+
   /** Whether the last fetch has reached the end of the log. */
   get isCaughtUp(): boolean {
     return this.logEnd >= 0 && this.queue.fetched.offset >= this.logEnd
@@ -121,6 +128,8 @@ export class OwnedPartition implements TopicPartition {
   seeking: Promise<unknown> | null = null
   /** Nothing is dispatched until the group has committed its start offset. */
   mustCommitStart = false
+  /** Nothing is dispatched while handler calls of a lost ownership are given time to end. */
+  awaitsAbortedCalls = false
   /** Tasks that the application is handling, including those of earlier cursors, and their keys. */
   running = 0
   readonly runningKeys = new Set<string>()

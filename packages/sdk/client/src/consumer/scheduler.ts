@@ -335,8 +335,9 @@ function topicsWithinShare(cursors: readonly Cursor[], bytes: number): ReadonlyS
 }
 
 /** Whether the application may get records of this partition now. */
-function mayDispatch({ state, isPaused, seeking, mustCommitStart }: OwnedPartition): boolean {
-  return (state === 'reading' || state === 'draining') && !isPaused && seeking === null && !mustCommitStart
+function mayDispatch({ state, isPaused, seeking, mustCommitStart, awaitsAbortedCalls }: OwnedPartition): boolean {
+  if (mustCommitStart || awaitsAbortedCalls) return false
+  return (state === 'reading' || state === 'draining') && !isPaused && seeking === null
 }
 
 /**

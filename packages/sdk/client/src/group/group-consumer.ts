@@ -275,21 +275,19 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   async seek(topicPartition: TopicPartition, to: StartPosition): Promise<number> {
     check('consumer.seek', PARTITION, topicPartition)
     check('consumer.seek', START_POSITION, to)
-    return this.fetchLoop.seek(topicPartition, to)
+    const stale = this.partitions.lost.staleSeek(topicPartition, to, this.callbacks)
+    return stale ?? this.fetchLoop.seek(topicPartition, to)
   }
 
   /** Stops delivering records of a partition until `resume`; it stays assigned to this member. */
   pause(topicPartition: TopicPartition): void {
-    if (!this.fetchLoop.isClosed) this.fetchLoop.assigned(topicPartition).isPaused = true
-    this.fetchLoop.changed()
+    this.partitions.pause(topicPartition)
   }
 
   /** Does nothing if this member no longer owns the partition, because it is often called from a timer. */
   resume(topicPartition: TopicPartition): void {
     check('consumer.resume', PARTITION, topicPartition)
-    const owner = this.fetchLoop.find(topicPartition)
-    if (owner !== undefined) owner.isPaused = false
-    this.fetchLoop.changed()
+    this.partitions.resume(topicPartition)
   }
 
   /**
@@ -378,7 +376,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
 
   private async finishAndLeave(timedOut: AbortSignal): Promise<void> {
     await this.partitions.revoke(this.fetchLoop.owned)
-    if (this.mode === 'runBatches') await this.fetchLoop.until(() => !this.partitions.hasLostBatches)
+    if (this.mode === 'runBatches') await this.fetchLoop.until(() => !this.partitions.lost.hasCalls)
     if (this.shutdown.hasDeadline && this.settings.commit === 'handled')
       await this.committer.commitUntil(timedOut, this.fetchLoop.owned)
     if (!timedOut.aborted) this.member.markAllRevoked()

@@ -8,6 +8,7 @@ import { KafkaError, mayContinue } from '../errors.ts'
 import { partitionName, type TopicPartition } from '../records/topic-partition.ts'
 import { isAccessError, needing } from '../security/authorization-error.ts'
 import { sleep } from '../world.ts'
+import { LostPartitions } from './lost-partitions.ts'
 import type { RebalanceListener } from './membership/assignment-reconciler.ts'
 import type { Committer } from './offsets/committer.ts'
 import type { GroupStart } from './offsets/group-start.ts'
@@ -37,23 +38,32 @@ export interface GroupPartitionsDeps {
 export class GroupPartitions implements RebalanceListener {
   /** Whether a partition with records dispatched since the last transaction was revoked or lost. */
   hasLostProgress = false
+  readonly lost: LostPartitions
   private readonly deps: GroupPartitionsDeps
   private readonly settings: GroupSettings
   /** The partitions that this member has owned before, by name, with `lostAt` for their next ownership. */
   private readonly previouslyOwned = new Map<string, number>()
   /** The application is called once per partition, even if the consumer is closed meanwhile: it would otherwise store its buffered records twice. */
   private readonly onRevokeCalls = new WeakMap<OwnedPartition, Promise<unknown>>()
-  /** Partitions that were lost while a batch handler had their records. */
-  private lostInBatch: readonly OwnedPartition[] = []
 
   constructor(deps: GroupPartitionsDeps, settings: GroupSettings) {
     this.deps = deps
     this.settings = settings
+    this.lost = new LostPartitions(deps.cluster.world, deps.fetchLoop)
   }
 
-  /** Whether a handler of `runBatches` still runs for a lost partition. */
-  get hasLostBatches(): boolean {
-    return this.lostInBatch.some(({ running }) => running > 0)
+  /** Throws `KafkaError` for a partition that is not assigned, unless a handler cannot know yet that it is lost. */
+  pause(topicPartition: TopicPartition): void {
+    const { fetchLoop } = this.deps
+    const isLost = fetchLoop.find(topicPartition) === undefined && this.lost.find(topicPartition) !== undefined
+    if (!fetchLoop.isClosed && !isLost) fetchLoop.assigned(topicPartition).isPaused = true
+    fetchLoop.changed()
+  }
+
+  resume(topicPartition: TopicPartition): void {
+    const owner = this.deps.fetchLoop.find(topicPartition)
+    if (owner !== undefined) owner.isPaused = false
+    this.deps.fetchLoop.changed()
   }
 
   /** Waits only for the group's first response: one partition must not keep the others from being read or revoked. */
@@ -63,6 +73,7 @@ export class GroupPartitions implements RebalanceListener {
       const owned = fetchLoop.add(topicPartition, { ...WHOLE_LOG, topicId: ZERO_UUID, unresolvedStart: 'committed' })
       if (this.previouslyOwned.has(partitionName(topicPartition))) owned.lowest = Number.POSITIVE_INFINITY
       owned.lostAt = this.previouslyOwned.get(partitionName(topicPartition)) ?? 0
+      void this.lost.awaitCalls(owned)
       return owned
     })
     const retryRemaining = async (): Promise<void> => {
@@ -93,7 +104,7 @@ export class GroupPartitions implements RebalanceListener {
 
   onPartitionsLost(partitions: readonly TopicPartition[]): void {
     const lost = this.findOwned(partitions)
-    this.lostInBatch = [...this.lostInBatch, ...lost].filter(({ running }) => running > 0)
+    this.lost.add(lost)
     for (const owned of lost) this.remove(owned, 'lost')
   }
 

@@ -31,6 +31,7 @@ function step(model: SchedulerModel, below: Below): void {
   if (choice < 36) model.take()
   else if (choice < 41 && task !== undefined) model.end(task, model.nowMs + below(500))
   else if (choice < 62 && task !== undefined) model.advance(task)
+  else if (choice < 65 && task !== undefined) model.seekToOwn(task)
   else if (choice < 74) model.ask()
   else if (choice < 84) model.answer()
   else if (choice < 90) model.nowMs += below(1_500)

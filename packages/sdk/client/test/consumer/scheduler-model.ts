@@ -25,6 +25,8 @@ interface Known {
   /** When those that were handed out may come again: never, unless they have failed. */
   readonly dueMs: Map<number, number>
   handled: number
+  /** The highest offset that was handed out, or that of a seek back from there. */
+  highest: number
 }
 
 export interface Running extends Task {
@@ -48,6 +50,8 @@ export class SchedulerModel {
   private readonly below: (count: number) => number
   private readonly logs: readonly Log[]
   private readonly known = new Map<Cursor, Known>()
+  /** Running tasks whose results no longer count, because their records come again. */
+  private readonly rewound = new Set<Running>()
   private underWay: { readonly cursor: Cursor; readonly from: number; readonly bytes: Uint8Array }[] = []
 
   constructor(shape: ModelShape, below: (count: number) => number) {
@@ -121,7 +125,7 @@ export class SchedulerModel {
   /** With `dueMs` the task has failed. */
   end(task: Running, dueMs: number | null = null): void {
     const known = this.of(task.cursor)
-    for (const offset of task.offsets)
+    for (const offset of this.rewound.has(task) ? [] : task.offsets)
       if (dueMs === null) known.open.delete(offset)
       else known.dueMs.set(offset, dueMs)
     this.running.splice(this.running.indexOf(task), 1)
@@ -133,6 +137,19 @@ export class SchedulerModel {
     owner.replaceCursor({
       start: { offset: this.below(this.logOf(owner.cursor).batches.at(-1)?.next ?? 0), epoch: -1 },
     })
+  }
+
+  /** With key order, a handler seeks to its own record. All earlier records keep their state. */
+  seekToOwn({ cursor, offsets: [from = 0] }: Running): void {
+    if (this.shape.mode.order !== 'key' || !cursor.isLive || !cursor.queue.rewind(from)) return
+    const { open, dueMs, highest } = this.of(cursor)
+    this.of(cursor).highest = Math.min(highest, from)
+    const offsets = [...this.logOf(cursor).keys.keys()].filter((offset) => offset >= from || open.has(offset))
+    open.clear()
+    for (const offset of offsets) open.add(offset)
+    for (const offset of offsets) if (offset >= from) dueMs.delete(offset)
+    for (const task of this.running)
+      if (task.cursor === cursor && (task.offsets[0] as number) >= from) this.rewound.add(task)
   }
 
   /** The partition goes, and comes back as a new one. */
@@ -161,6 +178,7 @@ export class SchedulerModel {
     this.checkOrder(begun)
     this.checkFull(begun)
     for (const offset of offsets) this.of(task.cursor).dueMs.set(offset, Number.POSITIVE_INFINITY)
+    this.of(task.cursor).highest = Math.max(this.of(task.cursor).highest, ...offsets)
     this.running.push(begun)
   }
 
@@ -171,6 +189,7 @@ export class SchedulerModel {
     assert(offset <= firstOpen, 'handled passes no record that is not done')
     assert(offset >= known.handled, 'handled never goes back')
     assert(!cursor.queue.isEmpty || cursor.queue.bytes === 0, 'an empty queue has no memory')
+    assert(cursor.queue.entries.size <= known.open.size, 'finished records have no entries')
     if (offset === known.handled) return
     assert(
       epoch === this.logOf(cursor).batches.find(({ next }) => next >= offset)?.epoch,
@@ -186,13 +205,15 @@ export class SchedulerModel {
     for (const offset of offsets) {
       assert(open.has(offset), 'a record that is done does not come again')
       assert((dueMs.get(offset) ?? 0) <= this.nowMs, 'a record comes again only after its failure and its delay')
-      assert(cursor.owner.state === 'reading' || offset < Math.max(...dueMs.keys()), 'only overtaken records drain')
+      assert(cursor.owner.state === 'reading' || offset < this.of(cursor).highest, 'only overtaken records drain')
     }
   }
 
   private checkFull({ cursor, offsets }: Running): void {
     const { mode, prefetchBytes } = this.shape
-    const isAtLimit = offsets.length === mode.records || this.scheduler.budget.openBytes >= prefetchBytes / 2
+    const { openBytes, entryBytes } = this.scheduler.budget
+    const isAtLimit =
+      offsets.length === mode.records || entryBytes >= prefetchBytes / 2 || openBytes >= 0.75 * prefetchBytes
     assert(isAtLimit || !cursor.queue.hasMore, 'a batch has all records that have arrived, up to its limits')
   }
 
@@ -219,7 +240,7 @@ export class SchedulerModel {
     if (known === undefined) {
       const { offset: start } = cursor.range.start
       const open = new Set([...this.logOf(cursor).keys.keys()].filter((offset) => offset >= start))
-      known = { open, dueMs: new Map(), handled: start }
+      known = { open, dueMs: new Map(), handled: start, highest: -1 }
       this.known.set(cursor, known)
     }
     return known

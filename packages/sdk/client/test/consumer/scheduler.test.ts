@@ -90,3 +90,33 @@ describe('the scheduler', () => {
     expect(scheduler.take(5_000)?.cursor).toBe(healthy)
   })
 })
+
+describe.each(['loop', 'partition'] as const)('a live topic beside a backlog, in %s order', (order) => {
+  function backlog(): { scheduler: Scheduler; all: readonly Cursor[]; live: Cursor } {
+    const { scheduler, cursors } = schedulerOf(order, 8)
+    const range = { ...WHOLE_LOG, topicId: 'other', unresolvedStart: null }
+    const live = new OwnedPartition({ topic: 'payments', partition: 0 }, range, scheduler.budget).cursor
+    for (const cursor of cursors.slice(2)) fill(scheduler, cursor, 15)
+    return { scheduler, all: [...cursors, live], live }
+  }
+
+  it('is fetched from a reserve that the empty partitions of the backlog do not get', () => {
+    const { scheduler, all, live } = backlog()
+    const dueMs = scheduler.review(all, 0)
+    expect(dueMs).toBe(50)
+    scheduler.review(all, dueMs)
+    expect(scheduler.plan(all, all).cursors.map(({ topic }) => topic)).toEqual([live.topic])
+  })
+
+  it('gets every second turn', () => {
+    const { scheduler, live } = backlog()
+    fill(scheduler, live, 1)
+    for (let turn = 0; turn < 10; turn++) {
+      const task = scheduler.take(0) as Task
+      task.cursor.queue.done(task.entry)
+      scheduler.end(task, null)
+      scheduler.endTurn()
+    }
+    expect(live.queue.handled).toBe(5)
+  })
+})

@@ -27,3 +27,15 @@ it('an outage between two reports of an unknown topic does not count as time for
   cluster.script(FetchApi, () => unknown)
   expect((await take(cluster.client().consumer({ assign: [{ topic: TOPIC }] }), 1)).map(text)).toEqual(['a'])
 })
+
+it('the position of a partition without a leader is its given offset, or absent', async () => {
+  await using cluster = await FakeCluster.with(TOPIC, 3)
+  cluster.write(TOPIC, 0, 'a')
+  for (const partition of [1, 2]) cluster.partition(TOPIC, partition).leader = -1
+  const starts = ['earliest', { offset: 3 }, 'latest'] as const
+  const consumer = cluster
+    .client()
+    .consumer({ assign: starts.map((from, partition) => ({ topic: TOPIC, partition, from })) })
+  await take(consumer, 1)
+  expect(consumer.position.map(({ partition, offset }) => `${partition}@${offset}`)).toEqual(['0@1', '1@3'])
+})

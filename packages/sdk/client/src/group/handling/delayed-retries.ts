@@ -87,12 +87,23 @@ export class DelayedRetries {
       return true
     } catch (error) {
       // An operator has deleted the retry topic. The next attempt finds a new one.
-      if (error instanceof KafkaError && error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) await this.createTopic()
+      if (isUnknownTopic(error)) await this.createTopic()
       if (!(error instanceof KafkaError && TOO_LARGE.has(error.code))) throw error
       const { cluster, group } = this.deps
       const name = `topic ${record.topic} partition ${record.partition} offset ${record.offset}`
       cluster.world.warn('MILLRACE_RETRY_TOO_LARGE', `group ${group}: ${name} is not retried: ${error.message}`)
       return false
+    }
+  }
+
+  /** Like `schedule`, but if the retry topic was deleted, it waits for the new one instead of rejecting. */
+  async scheduleOrRecreate(retried: Retried): Promise<boolean> {
+    try {
+      return await this.schedule(retried)
+    } catch (error) {
+      if (!isUnknownTopic(error)) throw error
+      await this.deps.cluster.topic(scheduleTopic(this.topic), this.deps.signal)
+      return this.schedule(retried)
     }
   }
 
@@ -114,4 +125,8 @@ export class DelayedRetries {
       pool.close()
     }
   }
+}
+
+function isUnknownTopic(error: unknown): boolean {
+  return error instanceof KafkaError && error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 }

@@ -27,6 +27,9 @@ export interface RunDeps<K, V> {
   readonly close: () => Promise<void>
 }
 
+/** An error of an attempt, and the raw record that the attempt was given. */
+type Failure = { readonly error: unknown; readonly given: ConsumedRecord }
+
 /** How often an undecodable record checks whether the earlier ones are handled. */
 const AWAIT_EARLIER = { backoffMs: 10, backoffMaxMs: 1_000 }
 
@@ -42,19 +45,24 @@ export async function runHandler<K, V>(
   const { attempts, delayMs: backoffMs, maxDelayMs: backoffMaxMs } = withDefaults(RETRY_DEFAULTS, retry)
   const deadLetters = topic === undefined ? null : new DeadLetterWriter({ cluster, group, topic, signal })
   const observed = observedHandler(deps, handler)
+  const needsOriginal = attempts > 1 || retries !== null || deadLetters !== null
   let running = 0
 
   /** Resolves with the time of the next attempt, or with null when that is scheduled or the record is a dead letter. Rejects otherwise. */
-  const afterFailure = async ({ cursor, entry }: Task, retried: Retried, error: unknown): Promise<number | null> => {
+  const afterFailure = async (
+    { cursor, entry }: Task,
+    retried: Retried,
+    { error, given }: Failure,
+  ): Promise<number | null> => {
     const { failures, record } = retried
     // Operators skip to the offset after a `DecodingError`. With key order, records before it may not be handled yet.
-    const isUndecodable = error instanceof DecodingError && error.record === record
+    const isUndecodable = error instanceof DecodingError && error.record === given
     if (isUndecodable && deadLetters === null && cursor.queue.entries.oldest !== entry)
       return world.now() + backoff({ world, ...AWAIT_EARLIER }, entry.failures)
     counts.handlerErrors++
     // A missing permission is not the record's fault, and would fail every other record, too.
     if (!cursor.owner.isHeld || isAccessError(error)) throw error
-    if (retries !== null && !isFinal(error) && (await retries.schedule(retried))) return null
+    if (retries !== null && !isFinal(error) && (await retries.scheduleOrRecreate(retried))) return null
     if (retries === null && failures + 1 < attempts && !isFinal(error))
       return world.now() + backoff({ world, backoffMs, backoffMaxMs }, failures)
     // The group is stuck in its retry topic, not at the original record.
@@ -70,14 +78,15 @@ export async function runHandler<K, V>(
     const { cursor, entry } = task
     const raw = entry.records[0] as ConsumedRecord
     const retried = retries === null ? { record: raw, failures: entry.failures } : readRetried(raw)
+    const given = needsOriginal ? copyRecord(retried.record) : raw
     let dueMs: number | null = null
     try {
       try {
         retries?.checkOrigin(retried)
-        await observed(retried.record, raw, { attempt: retried.failures + 1, signal: cursor.owner.signal })
+        await observed(given, raw, { attempt: retried.failures + 1, signal: cursor.owner.signal })
         counts.recordsHandled++
       } catch (error) {
-        dueMs = await afterFailure(task, retried, error)
+        dueMs = await afterFailure(task, retried, { error, given })
       }
       if (dueMs === null) fetchLoop.markHandled(task)
       fetchLoop.end(task, dueMs)
@@ -99,11 +108,18 @@ export async function runHandler<K, V>(
   // Also while the consumer closes, because it may have records to drain.
   void fetchLoop.until(begin)
   await fetchLoop.until(() => fetchLoop.isStopped)
-  try {
-    await deps.close()
-  } finally {
-    await Promise.all([deadLetters?.close(), retries?.close()])
-  }
+  await deps.close().finally(() => Promise.all([deadLetters?.close(), retries?.close()]))
+}
+
+/** A handler may change its record, for example by decrypting it in place. Retries and dead letters need the original. */
+function copyRecord({ topic, partition, offset, timestamp, key, value, headers }: ConsumedRecord): ConsumedRecord {
+  const ownHeaders = headers.map((header) => ({ key: header.key, value: copyBytes(header.value) }))
+  return { topic, partition, offset, timestamp, key: copyBytes(key), value: copyBytes(value), headers: ownHeaders }
+}
+
+/** The copy has the class of the original. The method `slice` of `Buffer` would return a view. */
+function copyBytes(bytes: Uint8Array | null): Uint8Array | null {
+  return bytes === null ? null : Uint8Array.prototype.slice.call(bytes)
 }
 
 /** `fetched` differs from `raw` for a delayed retry: it is the record in the retry topic. */

@@ -252,3 +252,82 @@ describe('a dead-letter topic', () => {
     expect(again.map(({ value }) => value)).toEqual(['a1'])
   })
 })
+
+describe('a handler that changes its record', () => {
+  function spoil(record: ConsumedRecord, seen: string[]): never {
+    seen.push(`${Buffer.from(record.key ?? []).toString()}=${Buffer.from(record.value ?? []).toString()}`)
+    record.value?.fill(0)
+    Object.assign(record, { key: null })
+    throw new Error('no database')
+  }
+
+  it('changes neither its retry nor its dead letter', async () => {
+    await using stage = await scene()
+    fill(stage.cluster, ['a1'])
+    const client = stage.cluster.client()
+    const consumer = client.consumer({ group: 'billing', topics: [TOPIC] })
+    const seen: string[] = []
+    const running = consumer.run({ retry: { attempts: 2, ...SOON }, deadLetter: DEAD }, (record) => spoil(record, seen))
+    for await (const { key, value } of client.consumer({ assign: [{ topic: DEAD, to: 1 }], key: text, value: text }))
+      seen.push(`${key}=${value}`)
+    await Promise.all([consumer.close(), running])
+    expect(seen).toEqual(['a=a1', 'a=a1', 'a=a1'])
+  })
+
+  it('does not change the retry of its batch', async () => {
+    await using stage = await scene()
+    fill(stage.cluster, ['a1', 'b1'])
+    const consumer = stage.cluster.client().consumer({ group: 'billing', topics: [TOPIC], maxWaitMs: 20 })
+    const seen: string[] = []
+    const retry = { attempts: 2, ...SOON }
+    const running = consumer.runBatches({ retry }, ({ records }) => spoil(records[1] as ConsumedRecord, seen))
+    await expect(running).rejects.toThrow('no database')
+    expect(seen).toEqual(['b=b1', 'b=b1'])
+  })
+})
+
+it.each([[['b1']], [['b1', 'c1']], [['a1', 'c1']]])(
+  'nothing is lost when the handlers of %j seek to their records',
+  async (values) => {
+    await using stage = await scene()
+    const all = ['a1', 'a2', 'a3', 'b1', 'b2', 'c1']
+    fill(stage.cluster, all)
+    const options = { group: 'billing', topics: [TOPIC], value: text, commitIntervalMs: 10, maxWaitMs: 20 }
+    const consumer = stage.cluster.client().consumer(options)
+    const failing = new Set<unknown>(values)
+    const handled = new Set<unknown>()
+    const running = consumer.run({ concurrency: 10, orderBy: 'key' }, async ({ topic, partition, offset, value }) => {
+      await Promise.resolve()
+      if (failing.delete(value)) await consumer.seek({ topic, partition }, { offset })
+      else handled.add(value)
+    })
+    await expect.poll(() => stage.group.committed.get(`${TOPIC}/0`)).toBe(all.length)
+    await Promise.all([consumer.close(), running])
+    expect(handled).toEqual(new Set(all))
+  },
+)
+
+it('a retrying key blocks its partition only when its own records fill the memory, which the metrics show', async () => {
+  await using stage = await scene()
+  fill(stage.cluster, ['a1'])
+  for (let at = 0; at < 120; at++)
+    fill(
+      stage.cluster,
+      Array.from({ length: 100 }, () => 'b1'),
+    )
+  const client = stage.cluster.client()
+  const consumer = client.consumer({ group: 'billing', topics: [TOPIC], value: text, prefetchBytes: 200_000 })
+  const running = consumer.run({ orderBy: 'key', retry: LONG }, ({ value }) => {
+    if (value === 'a1') throw new Error('the account is locked')
+  })
+  await expect.poll(() => client.metrics()).toMatchObject({ recordsHandled: 12_000, blockedPartitions: 0 })
+  expect(client.metrics().prefetchedBytes).toBeLessThan(100)
+  fill(
+    stage.cluster,
+    Array.from({ length: 200 }, () => 'a2'),
+  )
+  await expect.poll(() => client.metrics().blockedPartitions).toBe(1)
+  expect(client.metrics().prefetchedBytes).toBeGreaterThan(1_000)
+  await Promise.all([consumer.close(), running])
+  expect(client.metrics()).toMatchObject({ prefetchedBytes: 0, blockedPartitions: 0 })
+})
