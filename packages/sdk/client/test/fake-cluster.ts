@@ -97,7 +97,10 @@ export class FakeCluster implements AsyncDisposable {
   }
 
   /** A client that is closed with the cluster. `clocks` replace those of `time` for it alone. */
-  client(options: Partial<ClientOptions> = {}, clocks: Partial<Pick<ClientWorld, 'now' | 'wallMs'>> = {}): Client {
+  client(
+    options: Partial<ClientOptions> = {},
+    clocks: Partial<Pick<ClientWorld, 'now' | 'wallMs' | 'warn'>> = {},
+  ): Client {
     const bootstrap = this.ports.map((port) => `127.0.0.1:${port}`)
     const longTimeouts = { bootstrap, requestTimeoutMs: 60_000, retryTimeoutMs: 60_000 }
     const client = createClientIn({ ...this.time.world, ...clocks }, { ...longTimeouts, ...options })

@@ -18,6 +18,8 @@ export interface DispatchMode {
   readonly order: 'loop' | 'partition' | 'key'
   /** A lower limit for the next task of a cursor. Unlike `records`, it never splits a batch of the log. */
   readonly targetRecords?: ((cursor: Cursor, firstOffset: number) => number) | undefined
+  /** Whether handlers are expected to return early when their partition is revoked or lost. */
+  readonly isInterruptible?: boolean
   /** Whether keys and values must be instances of `Buffer`. */
   readonly asBuffers?: boolean
   /** Called when a cursor has passed offsets without records, and has nothing after them. It must not call the scheduler. */

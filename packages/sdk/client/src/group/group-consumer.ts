@@ -39,8 +39,8 @@ import { currentLag, followLag, knownLag } from './offsets/lag.ts'
 import { TransactionProgress } from './offsets/transaction-progress.ts'
 import { type GroupConsumerOptions, type GroupSettings, groupSettings } from './options.ts'
 
-/** How the application consumes. `batches()` is a loop, too. */
-type Mode = 'loop' | 'run' | 'runBatches' | 'transactions'
+/** How the application consumes. `batches()` is a loop, too, and `runBatches` a run. */
+type Mode = 'loop' | 'run' | 'transactions'
 
 /**
  * Reads topics as a member of a group, which shares the partitions among its members. Either iterate it (`for await`) or call `run`, only once. A
@@ -210,7 +210,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     const hasCustomRetry = typeof options?.retry === 'function'
     check('consumer.runBatches', RUN_BATCHES_OPTIONS, hasCustomRetry ? { ...options, retry: undefined } : options)
     check('consumer.runBatches', HANDLER, { handler })
-    this.begin('runBatches')
+    this.begin('run')
     this.shutdown.follow(options.signal)
     const { cluster, fetchLoop, decoder, fail, rethrow: close } = this
     await runBatches({ cluster, fetchLoop, decoder, fail, close }, options, handler)
@@ -246,7 +246,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
 
   /** For `commitOffsets` of a transaction. */
   get progress(): GroupProgress {
-    if (this.mode === 'run' || this.mode === 'runBatches')
+    if (this.mode === 'run')
       throw refusal(
         'A transaction cannot commit the offsets of consumer.run, because a record counts as handled only after its handler.',
         'Use consumer.runInTransactions, or a for await loop.',
@@ -376,7 +376,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
 
   private async finishAndLeave(timedOut: AbortSignal): Promise<void> {
     await this.partitions.revoke(this.fetchLoop.owned)
-    if (this.mode === 'runBatches') await this.fetchLoop.until(() => !this.partitions.lost.hasCalls)
+    if (this.partitions.hasLostBatches) await this.fetchLoop.until(() => !this.partitions.hasLostBatches)
     if (this.shutdown.hasDeadline && this.settings.commit === 'handled')
       await this.committer.commitUntil(timedOut, this.fetchLoop.owned)
     if (!timedOut.aborted) this.member.markAllRevoked()

@@ -52,6 +52,11 @@ export class GroupPartitions implements RebalanceListener {
     this.lost = new LostPartitions(deps.cluster.world, deps.fetchLoop)
   }
 
+  /** Whether a handler of `runBatches` still runs for a lost partition. Closing and rejoining wait for it. */
+  get hasLostBatches(): boolean {
+    return this.deps.fetchLoop.scheduler.mode.isInterruptible === true && this.lost.hasCalls
+  }
+
   /** Throws `KafkaError` for a partition that is not assigned, unless a handler cannot know yet that it is lost. */
   pause(topicPartition: TopicPartition): void {
     const { fetchLoop } = this.deps

@@ -54,7 +54,9 @@ it.each([
   const consumer = client.consumer(MEMBER)
   const aborted = Promise.withResolvers<void>()
   let calls = 0
-  const running = consumer[mode]({ concurrency: 2 }, () => (++calls === 1 ? aborted.promise : undefined))
+  const handle = (): unknown => (++calls === 1 ? aborted.promise : undefined)
+  const options = { concurrency: 2 }
+  const running = mode === 'run' ? consumer.run(options, handle) : consumer.runBatches(options, handle)
   await expect.poll(() => calls).toBe(1)
   await lose(group, consumer)
   await regain(group, consumer)

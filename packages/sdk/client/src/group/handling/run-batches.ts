@@ -85,7 +85,13 @@ export async function runBatches<K, V>(
   }
 
   const { maxBatchRecords = Number.POSITIVE_INFINITY } = fetchLoop.settings
-  fetchLoop.scheduler.mode = { records: maxBatchRecords, order: 'partition', asBuffers: true, skipped }
+  fetchLoop.scheduler.mode = {
+    records: maxBatchRecords,
+    order: 'partition',
+    isInterruptible: true,
+    asBuffers: true,
+    skipped,
+  }
   await fetchLoop.until(begin)
   await close()
 }
