@@ -71,7 +71,8 @@ function chosenRows(tasks: string | undefined): readonly Row[] {
   return ROWS.filter(({ task }) => wanted.includes(task))
 }
 
-async function installAll(names: readonly string[]): Promise<ComparedClient[]> {
+/** Installs the clients in this order. One that cannot be installed is returned with the reason. */
+export async function installAll(names: readonly string[]): Promise<ComparedClient[]> {
   const all: ComparedClient[] = []
   for (const name of names) {
     const results = {}

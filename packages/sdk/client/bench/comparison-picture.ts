@@ -6,6 +6,11 @@ interface Panel {
   readonly format: (value: number) => string
 }
 
+export interface BarPanel {
+  readonly title: string
+  readonly bars: readonly { name: string; value: number | null; label: string; isOwn: boolean }[]
+}
+
 const perSecond = (value: number): string =>
   value >= 10_000 ? `${Math.round(value / 1_000).toLocaleString('en')} k` : Math.round(value).toLocaleString('en')
 
@@ -35,7 +40,7 @@ const PANELS: readonly Panel[] = [
 const WIDTH = 860
 const PANEL_WIDTH = 410
 const NAME_WIDTH = 140
-const BAR_WIDTH = 200
+const LABEL_WIDTH = 70
 const ROW_HEIGHT = 24
 const TITLE_HEIGHT = 34
 
@@ -49,29 +54,39 @@ text { font: 13px system-ui, sans-serif; fill: #24292f }
 
 /** Draws bars for the main rows of a comparison, as SVG. */
 export function comparisonPicture({ clients }: Comparison): string {
-  const panelHeight = TITLE_HEIGHT + clients.length * ROW_HEIGHT + 16
-  const height = panelHeight * Math.ceil(PANELS.length / 2)
-  const panels = PANELS.map((panel, at) => {
-    const transform = `translate(${(at % 2) * (WIDTH - PANEL_WIDTH)} ${Math.floor(at / 2) * panelHeight})`
-    return `<g transform="${transform}">\n${drawPanel(panel, clients)}\n</g>`
-  })
-  const size = `width="${WIDTH}" height="${height}" viewBox="0 0 ${WIDTH} ${height}"`
-  const title = `Kafka clients for JavaScript: ${clients.map((client) => client.title).join(', ')}`
-  return `<svg xmlns="http://www.w3.org/2000/svg" ${size} role="img">\n<title>${title}</title>\n<style>${STYLE}\n</style>\n${panels.join('\n')}\n</svg>\n`
+  const panels = PANELS.map((panel) => ({
+    title: panel.title,
+    bars: clients.map((client) => {
+      const value = panel.value(client)
+      const isOwn = client.installed?.name.startsWith('millrace') === true
+      return { name: client.title, value, label: value === null ? '–' : panel.format(value), isOwn }
+    }),
+  }))
+  return barPanels(`Kafka clients for JavaScript: ${clients.map(({ title }) => title).join(', ')}`, panels, NAME_WIDTH)
 }
 
-function drawPanel({ title, value, format }: Panel, clients: readonly ComparedClient[]): string {
-  const values = clients.map(value)
-  const max = Math.max(...values.map((one) => one ?? 0), Number.MIN_VALUE)
-  const rows = clients.map((client, at) => {
-    const found = values[at] ?? null
-    const width = found === null ? 0 : Math.max(1, (found / max) * BAR_WIDTH)
+/** Draws pairs of panels side by side, as SVG. Both panels of a pair have the same number of bars. */
+export function barPanels(title: string, panels: readonly BarPanel[], nameWidth: number): string {
+  let height = 0
+  const groups = panels.map((panel, at) => {
+    const transform = `translate(${(at % 2) * (WIDTH - PANEL_WIDTH)} ${height})`
+    if (at % 2 === 1) height += TITLE_HEIGHT + panel.bars.length * ROW_HEIGHT + 16
+    return `<g transform="${transform}">\n${drawPanel(panel, nameWidth)}\n</g>`
+  })
+  const size = `width="${WIDTH}" height="${height}" viewBox="0 0 ${WIDTH} ${height}"`
+  return `<svg xmlns="http://www.w3.org/2000/svg" ${size} role="img">\n<title>${title}</title>\n<style>${STYLE}\n</style>\n${groups.join('\n')}\n</svg>\n`
+}
+
+function drawPanel({ title, bars }: BarPanel, nameWidth: number): string {
+  const max = Math.max(...bars.map(({ value }) => value ?? 0), Number.MIN_VALUE)
+  const rows = bars.map(({ name, value, label, isOwn }, at) => {
+    const width = value === null ? 0 : Math.max(1, (value / max) * (PANEL_WIDTH - nameWidth - LABEL_WIDTH))
     const top = TITLE_HEIGHT + at * ROW_HEIGHT
-    const color = client.installed?.name.startsWith('millrace') === true ? 'bar own' : 'bar'
+    const color = isOwn ? 'bar own' : 'bar'
     return [
-      `<text x="${NAME_WIDTH - 8}" y="${top + 13}" text-anchor="end">${client.title}</text>`,
-      `<rect class="${color}" x="${NAME_WIDTH}" y="${top}" width="${width.toFixed(1)}" height="17" rx="2"/>`,
-      `<text x="${(NAME_WIDTH + width + 6).toFixed(1)}" y="${top + 13}">${found === null ? '–' : format(found)}</text>`,
+      `<text x="${nameWidth - 8}" y="${top + 13}" text-anchor="end">${name}</text>`,
+      `<rect class="${color}" x="${nameWidth}" y="${top}" width="${width.toFixed(1)}" height="17" rx="2"/>`,
+      `<text x="${(nameWidth + width + 6).toFixed(1)}" y="${top + 13}">${label}</text>`,
     ].join('')
   })
   return [`<text class="title" x="0" y="20">${title}</text>`, ...rows].join('\n')

@@ -11,9 +11,15 @@ export interface BenchNode {
 
 /** Runs a node in its own process, so that it does not share a thread with the measured client. Without a directory its data is in memory. */
 export async function startNode(directory?: string): Promise<BenchNode> {
-  const main = fileURLToPath(new URL('../../../cli/src/main.js', import.meta.url))
   const data = directory === undefined ? [] : ['--data', directory]
-  const child = spawn(process.execPath, [main, 'dev', '--json', '--port', String(await freePort()), ...data], {
+  return await startDev(['--port', String(await freePort()), ...data])
+}
+
+/** Runs `millrace dev` with these arguments and additional environment variables, and resolves when it is ready. */
+export async function startDev(args: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<BenchNode> {
+  const main = fileURLToPath(new URL('../../../cli/src/main.js', import.meta.url))
+  const child = spawn(process.execPath, [main, 'dev', '--json', ...args], {
+    env: { ...process.env, ...env },
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   process.once('exit', () => child.kill('SIGKILL'))

@@ -3,6 +3,7 @@ import kafkajs from 'kafkajs'
 import { parseArgs } from 'node:util'
 import { type Client, createClient, type ProducerRecord } from '../src/index.ts'
 import { compareClients } from './compare.ts'
+import { runLiveProfile } from './live/profile.ts'
 import { startNode } from './node.ts'
 import { payload } from './payload.ts'
 import { percentile, table } from './report.ts'
@@ -37,18 +38,29 @@ Usage: npm run bench -- [options]
   --seconds N              The length of each measurement. Default 1.2.
   --json                   Prints the results as JSON.
   --clients all|NAME,…     Compares these clients instead.
+  --live                   Compares consumers under live traffic instead, on three nodes that are 10 ms away.
 
 With --clients:
   --rounds N               Default 3.
   --tasks NAME,…           For example latency,batches. Default: all but idle, which takes 35 s a client.
   --no-idempotence         Disables idempotence in the producers.
   --picture FILE.svg       Draws the results.
+
+With --live, which exits with 1 if a mode of Millrace falls behind where kafkajs keeps up:
+  --clients NAME,…         Default: millrace,millrace-kafkajs,kafkajs,confluent,platformatic.
+  --modes NAME,…           Default: loop,run,queue,eachMessage,batches,runBatches,eachBatch,transactions.
+  --rates N,…              Records per second. Default: 100,1000,10000.
+  --seconds N              The length of each measurement. Default 4.
+  --picture FILE.svg       Draws the results at the highest rate.
 `
 
 const { values: options } = parseArgs({
   options: {
     bootstrap: { type: 'string' },
-    seconds: { type: 'string', default: '1.2' },
+    seconds: { type: 'string' },
+    live: { type: 'boolean', default: false },
+    modes: { type: 'string' },
+    rates: { type: 'string' },
     json: { type: 'boolean', default: false },
     clients: { type: 'string' },
     rounds: { type: 'string', default: '3' },
@@ -62,7 +74,7 @@ if (options.help) {
   process.stdout.write(USAGE)
   process.exit(0)
 }
-const seconds = Number(options.seconds)
+const seconds = Number(options.seconds ?? 1.2)
 const { CompressionCodecs, CompressionTypes, Kafka, logLevel, Partitioners } = kafkajs
 
 async function withTopic<T>(client: Client, use: (topic: string) => Promise<T>): Promise<T> {
@@ -296,11 +308,15 @@ function report(
   process.stdout.write(`${table([['', 'records/s', 'to kafkajs'], ...read])}\n`)
 }
 
-const node = options.bootstrap === undefined ? await startNode() : null
+for (const name of options.live ? (['bootstrap', 'tasks'] as const) : (['modes', 'rates'] as const))
+  if (options[name] !== undefined)
+    throw new Error(`--${name} cannot be used ${options.live ? 'with' : 'without'} --live.`)
+const node = options.bootstrap === undefined && !options.live ? await startNode() : null
 try {
   const bootstrap = (options.bootstrap ?? node?.bootstrap ?? '').split(',')
   const { clients, rounds, json, tasks, picture } = options
-  if (clients === undefined) await measure(bootstrap)
+  if (options.live) process.exitCode = (await runLiveProfile(options)) ? 0 : 1
+  else if (clients === undefined) await measure(bootstrap)
   else
     await compareClients({
       bootstrap,

@@ -1,0 +1,42 @@
+import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { Worker } from 'node:worker_threads'
+import { freePort, ONLY_NODES } from '../../../../cli/test/dev-ports.ts'
+import { startDev } from '../node.ts'
+import type { ProxyOptions } from './delay-proxy.ts'
+
+export const ROUND_TRIP_MS = 10
+
+const HOST = '127.0.0.1'
+const NODES = 3
+/** With the default of 50, the first consumers would be measured while the nodes create 150 logs. */
+const FEW_INTERNAL_PARTITIONS = {
+  KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS: '3',
+  KAFKA_TRANSACTION_STATE_LOG_NUM_PARTITIONS: '3',
+  KAFKA_SHARE_COORDINATOR_STATE_TOPIC_NUM_PARTITIONS: '3',
+}
+
+export interface DistantCluster extends AsyncDisposable {
+  /** The bootstrap addresses without a delay. */
+  readonly near: readonly string[]
+  /** The bootstrap addresses from which every node is a round trip away. */
+  readonly far: readonly string[]
+}
+
+/** Starts three nodes with their data on disk. Each has two listeners, and one of them advertises a proxy. */
+export async function startDistantCluster(): Promise<DistantCluster> {
+  await using stack = new AsyncDisposableStack()
+  const directory = mkdtempSync(join(tmpdir(), 'millrace-live-'))
+  stack.defer(() => rmSync(directory, { recursive: true, force: true }))
+  const [port, farPort, nearPort] = [await freePort(NODES), await freePort(NODES), await freePort(NODES)]
+  const routes = Array.from({ length: NODES }, (_, at) => ({ port: farPort + at, target: port + at }))
+  const workerData: ProxyOptions = { host: HOST, routes, oneWayMs: ROUND_TRIP_MS / 2 }
+  await once(stack.use(new Worker(new URL('delay-proxy.ts', import.meta.url), { workerData })), 'message')
+  const listeners = ['--port', `${port}`, '--advertise', `${HOST}:${farPort}`, '--advertise', `${HOST}:${nearPort}`]
+  const args = ['--nodes', `${NODES}`, '--data', directory, ...listeners, ...ONLY_NODES]
+  stack.defer((await startDev(args, FEW_INTERNAL_PARTITIONS)).stop)
+  const addresses = (first: number): string[] => routes.map((_, at) => `${HOST}:${first + at}`)
+  return Object.assign(stack.move(), { near: addresses(nearPort), far: addresses(farPort) })
+}
