@@ -7,6 +7,7 @@ import { generateConsumerProgram } from './consumer-program.ts'
 import { ConsumerRun } from './consumer-run.ts'
 import { FaultRun } from './fault-run.ts'
 import { LIBRARIES, type LibraryName } from './libraries.ts'
+import { generateLiveProgram, LIVE_MODES, LiveRun } from './live-run.ts'
 import { format } from './transcript.ts'
 
 const FIRST_SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
@@ -46,6 +47,24 @@ test.each(seeds(16))('a consumer has the same deliveries, commits, events and er
   )
   expect(facade.channels, `the transcript of ${format(program)}`).toEqual(kafkajs.channels)
 })
+
+test.each(LIVE_MODES.flatMap((mode) => seeds(2).map((seed) => [mode, seed] as const)))(
+  'live traffic takes as few handler calls and commits with %s, seed %i',
+  async (mode, seed) => {
+    const topic = `live-${mode}-${seed}`
+    const program = { topic, ...generateLiveProgram(mode, new Choices(topic)) }
+    const { kafkajs, facade } = await onBoth((name) => new LiveRun(LIBRARIES[name], clusters[name], program).run())
+    // In each round, a partition can get an extra batch at the start, and one for a fetch in flight at the end.
+    const allowance = 2 * program.partitions * program.rounds.length
+    expect(facade.messages).toBe(kafkajs.messages)
+    expect(facade.batches).toBeLessThanOrEqual(kafkajs.batches + allowance)
+    expect(facade.commits).toBeGreaterThan(0)
+    expect(facade.commits).toBeLessThanOrEqual(kafkajs.commits + allowance)
+    expect(facade.transactionRequests / facade.batches).toBeLessThanOrEqual(
+      kafkajs.transactionRequests / kafkajs.batches,
+    )
+  },
+)
 
 test.each(seeds(1))('a group delivers the same records in order while brokers fail, seed %i', async (seed) => {
   const topic = `faults-${seed}`
