@@ -1,5 +1,5 @@
 import type { ConfigKeys, ConfigOf } from '../config.ts'
-import type { SinkConnector, TaskContext } from '../connector.ts'
+import type { Properties, SinkConnector, TaskContext } from '../connector.ts'
 import { consumerOptions, sinkGroupId, maxPollRecords, producerOptions } from '../settings/client-options.ts'
 import { SINK_KEYS, type SinkSettings } from '../settings/common-keys.ts'
 import { validConfig } from '../settings/config-values.ts'
@@ -49,7 +49,10 @@ export class SinkRun<Keys extends ConfigKeys> {
       task: connector.createTask(),
       abort: () => stopController.abort(),
       conversion: new SinkConversion({ ...conversion, deadLetters }),
-      reading: this.subscription(),
+      reading: {
+        ...sinkSubscription(name, properties, config),
+        prefetchBytes: Math.min(MAX_PREFETCH_BYTES, context.bufferBytes),
+      },
       flushIntervalMs: config['offset.flush.interval.ms'],
       graceMs: config['task.shutdown.graceful.timeout.ms'],
       maxPollRecords: maxPollRecords(config.properties, properties),
@@ -87,19 +90,20 @@ export class SinkRun<Keys extends ConfigKeys> {
       intervalMs: config['metadata.max.age.ms'],
     })
   }
+}
 
-  private subscription(): SinkSubscription {
-    const { config } = this.resources
-    const { bufferBytes, properties } = this.context
-    return {
-      // With the newer protocol the brokers would keep the partitions of a killed worker for 45 s.
-      protocol: 'classic',
-      sessionTimeoutMs: config['session.timeout.ms'],
-      ...consumerOptions(config.properties, properties),
-      group: sinkGroupId(this.deps.connector, properties),
-      topics: subscribedTopics(this.settings),
-      prefetchBytes: Math.min(MAX_PREFETCH_BYTES, bufferBytes),
-    }
+export function sinkSubscription(
+  connector: string,
+  properties: Properties,
+  config: RunResources['config'],
+): SinkSubscription {
+  return {
+    // With the newer protocol the brokers would keep the partitions of a killed worker for 45 s.
+    protocol: 'classic',
+    sessionTimeoutMs: config['session.timeout.ms'],
+    ...consumerOptions(config.properties, properties),
+    group: sinkGroupId(connector, properties),
+    topics: subscribedTopics(validConfig(SINK_KEYS, properties)),
   }
 }
 

@@ -6,6 +6,7 @@ import { pause } from '../pause.ts'
 import { validConfig } from '../settings/config-values.ts'
 import type { RunState, Status } from '../state/status-store.ts'
 import { isWriteDenied } from '../topics.ts'
+import { keepSinkOffsets } from './paused-sink.ts'
 import { SinkRun } from './sink-run.ts'
 import { SourceRun } from './source-run.ts'
 import {
@@ -70,12 +71,12 @@ export class TaskRunner {
   /** Runs the task with this configuration, or leaves it paused. Does nothing when it does so already. */
   run(stored: Properties, isPaused: boolean): void {
     const isSame = JSON.stringify(stored) === JSON.stringify(this.stored) && isPaused === this.isPaused
-    if (isSame && (this.current !== null || isPaused)) return
+    if (isSame && this.current !== null) return
     const before = this.end()
     this.stored = stored
     this.isPaused = isPaused
     if (isPaused) void before.then(() => this.report('PAUSED'))
-    else this.begin(stored, before)
+    this.begin(stored, before)
   }
 
   /** Stops the current run and starts another one immediately. */
@@ -106,7 +107,9 @@ export class TaskRunner {
 
   private begin(stored: Properties, before: Promise<void>): void {
     const stopController = new AbortController()
-    this.ended = before.then(() => this.keepRunning(stored, stopController.signal))
+    const { signal } = stopController
+    if (!this.isPaused) this.ended = before.then(() => this.keepRunning(stored, signal))
+    else if (this.deps.task === 0) this.ended = before.then(() => keepSinkOffsets(this.deps, stored, signal))
     this.current = stopController
   }
 
