@@ -35,6 +35,8 @@ export class OffsetFetcher {
   async resetPosition(cursor: Cursor, truncatedTo: number | null): Promise<void> {
     const { cluster, options } = this
     const { topic, partition, owner, range } = cursor
+    const { lastLeader } = cursor
+    if (truncatedTo === null && !cluster.isRecreated(cursor)) await cluster.update([topic])
     const isRecreated = cluster.isRecreated(cursor)
     const topicId = cluster.cachedTopic(topic)?.topicId ?? cursor.topicId
     const timestamps = [forTopic(options.onOutOfRange, topic) === 'earliest' ? EARLIEST : LATEST, LATEST]
@@ -43,6 +45,8 @@ export class OffsetFetcher {
     // ListOffsets requests carry only names: the response may already be for a recreated topic.
     if (cluster.isRecreated({ topic, topicId })) throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${topic}`)
     if (!cursor.isLive || owner.state !== 'reading') return
+    // A deposed leader of Apache Kafka rejects offsets that only its successor has, so the new leader is asked first.
+    if (!isRecreated && truncatedTo === null && cluster.leader(topic, partition) !== lastLeader) return
     // Without an id it may be a different topic.
     const isSameLog = !isRecreated && topicId !== ZERO_UUID && cursor.wasInLog
     // After an unclean election, all that remains was read already.
