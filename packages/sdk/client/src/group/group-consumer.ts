@@ -36,6 +36,7 @@ import { ConsumerCommits } from './offsets/consumer-commits.ts'
 import { GroupStart } from './offsets/group-start.ts'
 import { GroupOffsets } from './offsets/group-offsets.ts'
 import { currentLag, followLag, knownLag } from './offsets/lag.ts'
+import { OffsetRenewal } from './offsets/offset-renewal.ts'
 import { TransactionProgress } from './offsets/transaction-progress.ts'
 import { type GroupConsumerOptions, type GroupSettings, groupSettings } from './options.ts'
 
@@ -67,6 +68,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   private readonly groupStart: GroupStart
   private readonly committer: Committer
   private readonly commits: ConsumerCommits
+  private readonly renewal: OffsetRenewal
   private readonly partitions: GroupPartitions
   private readonly transactionProgress: TransactionProgress
   private readonly callbacks: Callbacks
@@ -128,6 +130,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     this.groupStart = groupStart
     this.committer = committer
     this.commits = new ConsumerCommits({ world, fetchLoop, committer, stopped, left, fail })
+    this.renewal = new OffsetRenewal({ cluster, group, fetchLoop, offsets, committer })
     this.partitions = partitions
     this.shutdown.follow(options.signal)
     telemetry.lags.add(this.knownLag)
@@ -329,6 +332,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     })
     if (this.settings.from !== 'earliest' && this.settings.commitStart) void this.partitions.commitStartOffsets()
     if (this.settings.commit === 'handled') void this.commits.autoCommit(this.settings.commitIntervalMs)
+    void this.renewal.run(this.stopped)
     const { committedOnly, maxWaitMs } = this.settings
     const lagOptions = { pool: this.fetchPool, committedOnly, maxWaitMs, signal: this.stopped }
     void followLag(this.cluster, () => this.fetchLoop.owned, lagOptions)
@@ -380,6 +384,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     if (this.shutdown.hasDeadline && this.settings.commit === 'handled')
       await this.committer.commitUntil(timedOut, this.fetchLoop.owned)
     if (!timedOut.aborted) this.member.markAllRevoked()
+    await this.renewal.renewBeforeLeaving(timedOut)
     this.leaving.abort()
     // A JoinGroup that waits for the other members is aborted.
     this.joinPool.close()

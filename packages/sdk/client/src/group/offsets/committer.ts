@@ -49,6 +49,7 @@ export class Committer {
   ended: Promise<unknown> = Promise.resolve()
   private readonly deps: CommitterDeps
   private readonly queue = new CommitQueue<Commit>((commits) => this.send(commits))
+  private readonly commitTimes = new WeakMap<OwnedPartition, number>()
 
   constructor(deps: CommitterDeps) {
     this.deps = deps
@@ -114,11 +115,29 @@ export class Committer {
     if (refused !== undefined) throw responseError(refused[1], `commit for ${refused[0]}`)
   }
 
+  /**
+   * Commits offsets again that the group already has, as long as `isCurrent` is true. `ended` does not wait for it,
+   * because nothing is lost if the group rejects it after a rebalance.
+   */
+  renew(stored: readonly UncommittedOffset[], isCurrent: (owner: OwnedPartition) => boolean): Promise<void> {
+    const derive = (): readonly OffsetInTopic[] =>
+      stored.filter((offset) => isOfPresentTopic(offset) && isCurrent(offset.owner)).map(withoutOwner)
+    return this.queue.alone(stored, async () => {
+      if (derive().length > 0) await this.request(derive)
+    })
+  }
+
+  /** When this ownership last committed an offset, apart from renewals, in milliseconds of the client's clock. */
+  committedAt(owner: OwnedPartition): number {
+    return this.commitTimes.get(owner) ?? Number.NEGATIVE_INFINITY
+  }
+
   /** Records that the group has committed an offset. */
   committed(pending: UncommittedOffset): void {
     if (!isOfPresentTopic(pending)) return
     pending.owner.committed = pending.offset
     pending.owner.mustCommitStart = false
+    this.commitTimes.set(pending.owner, this.deps.world.now())
   }
 
   private commitTarget(owner: OwnedPartition): Omit<UncommittedOffset, 'offset'> {

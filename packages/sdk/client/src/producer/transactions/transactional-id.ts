@@ -15,6 +15,7 @@ import { type ConsumerGroupMetadata, type NewOffset, offsetsByTopic } from '../.
 import { ConnectionPool } from '../../cluster/connection-pool.ts'
 import type { Connection } from '../../cluster/connection.ts'
 import { Coordinators } from '../../cluster/coordinators.ts'
+import { OffsetWrites } from '../../cluster/offset-writes.ts'
 import { isRetriableCode } from '../../error-reactions.ts'
 import { KafkaError, TimeoutError } from '../../errors.ts'
 import type { ProducerEpoch } from '../../records/batch-writer.ts'
@@ -145,7 +146,9 @@ export class TransactionalId implements ProducerIds {
   /** Commits offsets of a group together with the transaction. */
   commitOffsets(committed: TransactionOffsets): Promise<void> {
     this.state.count('writes')
-    const asking = this.sendOffsets(committed).finally(() => this.requested.delete(asking))
+    const asking = OffsetWrites.of(this.deps.cluster.world)
+      .inTransaction(committed, () => this.sendOffsets(committed))
+      .finally(() => this.requested.delete(asking))
     this.requested.add(asking)
     return asking
   }

@@ -1,0 +1,82 @@
+import type { Cluster } from '../../cluster/cluster.ts'
+import { OffsetWrites } from '../../cluster/offset-writes.ts'
+import type { OwnedPartition } from '../../consumer/cursor.ts'
+import type { FetchLoop } from '../../consumer/fetch-loop.ts'
+import { KafkaError } from '../../errors.ts'
+import { partitionName } from '../../records/topic-partition.ts'
+import { withDeadline } from '../../retry.ts'
+import { sleep } from '../../world.ts'
+import type { Committer } from './committer.ts'
+import type { GroupOffsets } from './group-offsets.ts'
+
+/** An offset can get twice this old, which is still below the shortest `offsets.retention.minutes`. */
+const INTERVAL_MS = 20_000
+/** How long a closing member waits for its last renewal. */
+const CLOSE_MS = 1_000
+
+export interface OffsetRenewalDeps {
+  readonly cluster: Cluster
+  readonly group: string
+  readonly fetchLoop: Pick<FetchLoop, 'owned'>
+  readonly offsets: GroupOffsets
+  readonly committer: Committer
+}
+
+/**
+ * Commits the unchanged offsets of a member's partitions again. Apache Kafka counts the retention of an offset from its
+ * last commit, and deletes an older one as soon as no member subscribes to its topic. A restart would then lose the
+ * position in each partition that was quiet or paused for a week.
+ *
+ * It renews what the coordinator has stored, not the member's position: the application may have committed another
+ * offset, with its own metadata, or in a transaction that the consumer does not see.
+ */
+export class OffsetRenewal {
+  private readonly deps: OffsetRenewalDeps
+
+  constructor(deps: OffsetRenewalDeps) {
+    this.deps = deps
+  }
+
+  /** Runs until the signal is aborted. Never rejects: the next round retries, and heartbeats report lasting errors. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { cluster, fetchLoop } = this.deps
+    for (;;) {
+      await sleep(cluster.world, INTERVAL_MS, signal)
+      if (signal.aborted) return
+      await this.renew(fetchLoop.owned).catch(() => undefined)
+    }
+  }
+
+  /** A program that only ever runs for a few seconds gets no other renewal. Never rejects. */
+  async renewBeforeLeaving(signal: AbortSignal): Promise<void> {
+    const { world } = this.deps.cluster
+    const renewing = this.renew(this.deps.fetchLoop.owned.filter(({ committed }) => committed >= 0))
+    const limit = { world, signal, deadline: world.now() + CLOSE_MS, problem: 'the offsets were not renewed in time' }
+    await withDeadline(renewing, limit).catch(() => undefined)
+  }
+
+  private async renew(owners: readonly OwnedPartition[]): Promise<void> {
+    const { cluster, group, offsets, committer } = this.deps
+    const oldestMs = cluster.world.now() - INTERVAL_MS
+    // A commit that completes after this point makes the fetched offset obsolete.
+    const isDue = (owner: OwnedPartition): boolean => owner.isHeld && committer.committedAt(owner) <= oldestMs
+    const due = owners
+      .filter((owner) => isDue(owner) && owner.cursor.range.unresolvedStart !== 'committed')
+      .map((owner) => ({ topic: owner.topic, partition: owner.partition, topicId: owner.cursor.topicId, owner }))
+    if (due.length === 0) return
+    await OffsetWrites.of(cluster.world).renewing(group, async (claim) => {
+      const responses = await offsets.fetch(due)
+      const stored = due.flatMap((target) => {
+        const found = responses.get(partitionName(target))
+        if (found === undefined || found instanceof KafkaError || found.offset < 0) return []
+        return {
+          ...target,
+          offset: found.offset,
+          metadata: found.metadata,
+          batchEpoch: Math.max(-1, found.leaderEpoch),
+        }
+      })
+      await committer.renew(stored, (owner) => isDue(owner) && claim(owner))
+    })
+  }
+}

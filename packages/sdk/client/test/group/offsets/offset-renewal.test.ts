@@ -1,0 +1,89 @@
+import { ErrorCode } from '@millrace/base'
+import { EndTxnApi, OffsetCommitApi, OffsetFetchApi, TxnOffsetCommitApi } from '@millrace/protocol'
+import { describe, expect, it } from 'vitest'
+import type { GroupConsumer } from '../../../src/index.ts'
+import { FakeCluster } from '../../fake-cluster.ts'
+import { ScriptedGroup } from '../scripted-group.ts'
+
+const topic = 'refunds'
+const INTERVAL_MS = 20_000
+
+/** A member that has handled more than its group has committed in partition 0. Partition 1 has no offset. */
+async function join(cluster: FakeCluster): Promise<{ group: ScriptedGroup; consumer: GroupConsumer }> {
+  const group = ScriptedGroup.on(cluster)
+  cluster.write(topic, 0, 'a', 'b', 'c')
+  group.committed.set('refunds/0', 1)
+  group.metadata.set('refunds/0', 'file 7')
+  group.leaderEpochs.set('refunds/0', 0)
+  const consumer = cluster.client().consumer({ group: 'billing', topics: [topic], commit: 'manual' })
+  void consumer.run(() => undefined)
+  await expect.poll(() => consumer.uncommitted).toContainEqual({ topic, partition: 0, offset: 3 })
+  return { group, consumer }
+}
+
+/** Holds the request of this API with the given number until the returned function is called. */
+function hold(cluster: FakeCluster, api: typeof OffsetFetchApi | typeof OffsetCommitApi, count: number): () => void {
+  const { promise, resolve } = Promise.withResolvers<'pass'>()
+  const held = api as typeof OffsetFetchApi
+  cluster.script(held, () => (cluster.count(held) === count ? promise : 'pass'), Number.POSITIVE_INFINITY)
+  return () => resolve('pass')
+}
+
+/** The producer belongs to another client. The scripted group does not learn of its offset. */
+function commitInTransaction(cluster: FakeCluster): Promise<void> {
+  const success = { throttleTimeMs: 0, errorCode: ErrorCode.NONE }
+  cluster.features.set('transaction.version', 2)
+  cluster.script(TxnOffsetCommitApi, () => ({ ...success, topics: [] }))
+  cluster.script(EndTxnApi, ({ request: { producerId } }) => ({ ...success, producerId, producerEpoch: 1 }))
+  const offsets = [{ topic, partition: 0, offset: 3 }]
+  const producer = cluster.client().producer({ transactionalId: 'billing-1' })
+  return producer.transaction((transaction) => transaction.commitOffsets({ group: 'billing', offsets }))
+}
+
+describe('the renewal of offsets', () => {
+  it('commits what the group has stored again, at each interval and when the member closes', async () => {
+    await using cluster = await FakeCluster.with(topic, 2)
+    const { group, consumer } = await join(cluster)
+    consumer.pause({ topic, partition: 0 })
+    for (const commits of [1, 2]) {
+      cluster.time.skip(INTERVAL_MS)
+      await expect.poll(() => cluster.count(OffsetCommitApi)).toBe(commits)
+      await group.heartbeats(2)
+    }
+    await consumer.close()
+    expect(cluster.count(OffsetCommitApi)).toBe(3)
+    const stored = [group.committed, group.metadata, group.leaderEpochs].flatMap((values) => [...values.values()])
+    expect(stored).toEqual([1, 'file 7', 0])
+  })
+
+  it.each([
+    { kind: 'a commit', requests: 1 },
+    { kind: 'a transaction', requests: 0 },
+  ])('leaves out an offset that $kind changes while it is being read', async ({ kind, requests }) => {
+    await using cluster = await FakeCluster.with(topic, 2)
+    const release = hold(cluster, OffsetFetchApi, 2)
+    const { group, consumer } = await join(cluster)
+    cluster.time.skip(INTERVAL_MS)
+    await expect.poll(() => cluster.count(OffsetFetchApi)).toBe(2)
+    const committing = kind === 'a commit' ? consumer.commit() : await commitInTransaction(cluster)
+    release()
+    await committing
+    await group.heartbeats(3)
+    expect(cluster.count(OffsetCommitApi)).toBe(requests)
+  })
+
+  it('completes before a transaction commits the same partition', async () => {
+    await using cluster = await FakeCluster.with(topic, 2)
+    const release = hold(cluster, OffsetCommitApi, 1)
+    await join(cluster)
+    cluster.time.skip(INTERVAL_MS)
+    await expect.poll(() => cluster.count(OffsetCommitApi)).toBe(1)
+    const committing = commitInTransaction(cluster)
+    // Meanwhile, other clients complete more round trips than the transaction needs.
+    for (let round = 0; round < 5; round++) await cluster.client().admin.listTopics()
+    expect(cluster.count(TxnOffsetCommitApi)).toBe(0)
+    release()
+    await committing
+    expect(cluster.count(TxnOffsetCommitApi)).toBe(1)
+  })
+})
