@@ -17,8 +17,8 @@ const REQUEST_TIMEOUT_MS = 30_000
 const MAX_FIRST_RECORDS = 500
 /** The service gets this long after its first records to open its other connections and end its first transaction. */
 const WARM_UP_US = 1_500_000
-/** The batches of a backlog are smaller than a fetch. */
-const BATCH_BYTES = 16_384
+/** A batch of a backlog is as large as a fetch, as that of a bulk producer is with the default limits. */
+const BACKLOG_BATCH_RECORDS = 15
 
 /** Sends live records to a distant consumer, and checks that it handles each by the deadline of the model. */
 export class KeepUpRun implements ScenarioRun {
@@ -60,7 +60,7 @@ export class KeepUpRun implements ScenarioRun {
     const { writer, reader } = this
     await driver.waitUntil('liveness', () => whyNotConverged(cluster.nodes, []))
     const [writing, reading] = [writer.client(), reader.client()]
-    const producer = writing.producer({ lingerMs: 0, batchBytes: BATCH_BYTES })
+    const producer = writing.producer({ lingerMs: 0 })
     const service = new Service(this.plan, {
       client: reading,
       spend: (ms) => this.spend(reader, ms),
@@ -117,12 +117,17 @@ export class KeepUpRun implements ScenarioRun {
   private async sendBlocker(producer: Producer): Promise<void> {
     const { situation, partitions, backlogPartitions } = this.plan
     const value = 'x'.repeat(BACKLOG.valueBytes)
-    const send = (length: number, topic: string, key: string, partitionOf: (at: number) => number): Promise<unknown> =>
-      producer.sendAll(Array.from({ length }, (_, at) => ({ topic, key, value, partition: partitionOf(at) })))
-    if (situation === 'a retried key') await send(3, TOPICS.live, SPECIAL_KEYS.retried, () => 0)
-    if (situation === 'a slow partition') await send(BACKLOG.records, TOPICS.live, SPECIAL_KEYS.slow, () => partitions)
-    if (situation === 'a backlog')
-      await send(BACKLOG.records, TOPICS.backlog, SPECIAL_KEYS.backlog, (at) => at % backlogPartitions)
+    const sendBatch = (
+      topic: string,
+      partition: number,
+      key: string,
+      length = BACKLOG_BATCH_RECORDS,
+    ): Promise<unknown> => producer.sendAll(Array.from({ length }, () => ({ topic, partition, key, value })))
+    if (situation === 'a retried key') await sendBatch(TOPICS.live, 0, SPECIAL_KEYS.retried, 3)
+    for (let batch = 0; batch < BACKLOG.records / BACKLOG_BATCH_RECORDS; batch++) {
+      if (situation === 'a slow partition') await sendBatch(TOPICS.live, partitions, SPECIAL_KEYS.slow)
+      if (situation === 'a backlog') await sendBatch(TOPICS.backlog, batch % backlogPartitions, SPECIAL_KEYS.backlog)
+    }
   }
 
   private async sendTraffic(producer: Producer): Promise<void> {
