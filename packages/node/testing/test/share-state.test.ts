@@ -1,5 +1,7 @@
+import { AlterShareGroupOffsetsApi, FindCoordinatorApi } from '@millrace/protocol'
 import { expect, test } from 'vitest'
 import { createTestCluster } from '../src/index.ts'
+import { Peer } from './access/matrix.ts'
 import { eventually } from './eventually.ts'
 import { FEW_PARTITIONS } from './quick-groups.ts'
 
@@ -27,4 +29,18 @@ test('a single broker creates the state topic when it is needed, protects it, an
     () => new Promise<unknown>((resolve) => states()?.summary(key, (_, state) => resolve(state))),
   )
   expect(summary).toMatchObject({ startOffset: 7 })
+})
+
+test('the first request for a share group in a new cluster succeeds without a retry', async () => {
+  await using cluster = await createTestCluster({ nodes: 1, properties: FEW_PARTITIONS })
+  await cluster.client.admin.createTopic({ name: 'jobs', partitions: 1 })
+  const peer = await Peer.open(Number(cluster.bootstrap[0]?.split(':')[1]), '127.0.0.1')
+  await eventually('the coordinator', async () => {
+    const { errorCode } = await peer.ask(FindCoordinatorApi, 3, { key: 'g', keyType: 0, coordinatorKeys: [] })
+    return errorCode === 0 ? true : null
+  })
+  const topics = [{ topicName: 'jobs', partitions: [{ partitionIndex: 0, startOffset: 0 }] }]
+  const { errorCode } = await peer.ask(AlterShareGroupOffsetsApi, 0, { groupId: 'g', topics })
+  peer.close()
+  expect(errorCode).toBe(0)
 })

@@ -49,7 +49,7 @@ const METADATA = {
 const ANSWER_MS = 120_000
 
 /** A connection that has one request at a time. */
-class Peer {
+export class Peer {
   private readonly socket: Socket
   private answered: (answer: Buffer | null) => void = () => {}
   private received: Buffer = Buffer.alloc(0)
