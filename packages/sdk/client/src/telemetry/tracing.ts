@@ -3,6 +3,7 @@ import { KafkaError } from '../errors.ts'
 import {
   type ConsumedRecord,
   headerEntries,
+  isData,
   type ProducerHeaders,
   type ProducerRecord,
   type SentRecord,
@@ -199,10 +200,10 @@ export class Tracing {
 
   private extract(headers: ProducerHeaders): Origin {
     const { context, propagation, trace } = this.api
-    const names = propagation.fields()
+    // A propagator may read more headers than its `fields()`, which are only those that it writes under fixed names.
     const carrier: Record<string, string> = {}
     for (const [name, value] of headerEntries(headers))
-      if (value !== null && names.includes(name)) carrier[name] = Buffer.from(value).toString()
+      if (isData(value)) carrier[name] = typeof value === 'string' ? value : Buffer.from(value).toString()
     const extracted = propagation.extract(trace.deleteSpan(context.active()), carrier)
     return { context: extracted, span: trace.getSpanContext(extracted) as SpanContext | undefined }
   }
