@@ -1,7 +1,7 @@
 import { argument, MillraceError } from '@millrace/base'
 import { check, nonEmpty } from '../options.ts'
 import { PROCESS } from '../process-world.ts'
-import { loadCloudPackage, tokenFailure } from './cloud-packages.ts'
+import { loadCloudPackage, requestToken, TOKEN_TIMEOUT_MS, tokenFailure } from './cloud-packages.ts'
 import { type CustomSasl, customSasl } from './custom-sasl.ts'
 import type { SaslMechanism } from './mechanism.ts'
 import { oauthbearer } from './oauthbearer.ts'
@@ -42,6 +42,13 @@ export type Signer = Readonly<
   >
 >
 
+type Providers = Readonly<
+  Record<
+    `getCredentialsFrom${'Profile' | 'Role'}` | 'getDefaultCredentials',
+    (...args: unknown[]) => () => Promise<AwsCredentials>
+  >
+>
+
 const OPTIONS = objectOf<AwsMskIamOptions>(
   'an options object',
   {
@@ -60,8 +67,6 @@ const OPTIONS = objectOf<AwsMskIamOptions>(
 
 /** Connections share a token for this long, so that they do not all ask AWS for credentials. A rejected one must be gone before `Rejections` gives up. */
 const REUSE_MS = 2_000
-/** Connections share a pending request for this long. */
-const PENDING_MS = 30_000
 const BROKER_REGION = /\.kafka(?:-serverless)?\.([a-z\d-]+)\.amazonaws\.com(?:\.cn)?$/
 
 /**
@@ -86,8 +91,9 @@ export function iamMechanism(signer: Signer, options: AwsMskIamOptions): SaslMec
   const token = async (host: string): Promise<string> => {
     const region = options.region ?? defaultRegion(host)
     const nowMs = PROCESS.wallMs()
+    const request = (): Promise<SignedToken> => signValid(signer, { ...options, region }).catch(failed)
     if (last?.region !== region || nowMs >= last.untilMs)
-      last = { region, signed: sign(signer, { ...options, region }), untilMs: nowMs + PENDING_MS }
+      last = { region, signed: requestToken('AWS', request), untilMs: nowMs + TOKEN_TIMEOUT_MS }
     const current = last
     try {
       const signed = await current.signed
@@ -95,10 +101,37 @@ export function iamMechanism(signer: Signer, options: AwsMskIamOptions): SaslMec
       return signed.token
     } catch (error) {
       current.untilMs = 0
-      throw tokenFailure('AWS', error, 'Check the AWS credentials of this process: aws sts get-caller-identity.')
+      throw error
     }
   }
   return { mechanism: 'OAUTHBEARER', exchange: ({ host }) => oauthbearer({ token: () => token(host) }) }
+}
+
+function failed(error: unknown): never {
+  throw tokenFailure('AWS', error, 'Check the AWS credentials of this process: aws sts get-caller-identity.')
+}
+
+/**
+ * Signature Version 4 requires a lifetime in whole seconds, but the signer uses the exact time that the credentials have
+ * left if that is below 15 minutes. Such a token is signed again, with credentials that do not show their expiration.
+ */
+async function signValid(signer: Signer, options: AwsMskIamOptions): Promise<SignedToken> {
+  const signed = await sign(signer, options)
+  if (!/X-Amz-Expires=\d*[-.]/.test(Buffer.from(signed.token, 'base64url').toString())) return signed
+  const { accessKeyId, secretAccessKey, sessionToken } = await resolveCredentials(options)
+  const { token } = await sign(signer, { ...options, credentials: { accessKeyId, secretAccessKey, sessionToken } })
+  return { ...signed, token }
+}
+
+/** The credentials with which `sign` signs. The signer does not export its providers from its root. */
+async function resolveCredentials(options: AwsMskIamOptions): Promise<AwsCredentials> {
+  const { region, profile, roleArn, roleSessionName, credentials } = options
+  if (credentials !== undefined) return typeof credentials === 'function' ? credentials() : credentials
+  const providers = loadCloudPackage('aws-msk-iam-sasl-signer-js/dist/mskCredentialProvider.js') as Providers
+  if (profile !== undefined) return providers.getCredentialsFromProfile(profile)()
+  return roleArn === undefined
+    ? providers.getDefaultCredentials({ region, awsRoleSessionName: roleSessionName })()
+    : providers.getCredentialsFromRole(region, roleArn, roleSessionName)()
 }
 
 function sign(

@@ -1,6 +1,11 @@
 import { errorMessage, MillraceError } from '@millrace/base'
 import { createRequire } from 'node:module'
 import { ConnectionError } from '../errors.ts'
+import { PROCESS } from '../process-world.ts'
+
+/** A provider that has not returned a token within this time has failed. */
+export const TOKEN_TIMEOUT_MS = 30_000
+const REPEAT_MS = 10_000
 
 /** Loads the package of a cloud provider, which is an optional peer dependency. Throws `MillraceError` CONFIG_INVALID if it is not installed. */
 export function loadCloudPackage(name: string): unknown {
@@ -14,6 +19,29 @@ export function loadCloudPackage(name: string): unknown {
     })
   }
   return load(name)
+}
+
+/**
+ * Gives a deadline to a call of a provider's package, which sets none. An unanswered call is repeated, and the first
+ * result counts, so a lost request delays a login only briefly, and a slow provider still succeeds.
+ */
+export async function requestToken<T>(provider: string, request: () => Promise<T>): Promise<T> {
+  const { promise, resolve, reject } = Promise.withResolvers<T>()
+  let waitedMs = 0
+  request().then(resolve, reject)
+  const timer = PROCESS.every(REPEAT_MS, () => {
+    waitedMs += REPEAT_MS
+    if (waitedMs < TOKEN_TIMEOUT_MS) request().then(resolve, reject)
+    else
+      reject(
+        tokenFailure(
+          provider,
+          `no response within ${waitedMs} ms`,
+          'Check that this machine can reach its token service.',
+        ),
+      )
+  }).unref()
+  return promise.finally(() => timer.cancel())
 }
 
 /** The error for a provider that returned no token. It is retriable, because credential services have outages too. */

@@ -1,7 +1,7 @@
 import { argument, MillraceError } from '@millrace/base'
 import { check, nonEmpty } from '../options.ts'
 import { PROCESS } from '../process-world.ts'
-import { loadCloudPackage, tokenFailure } from './cloud-packages.ts'
+import { loadCloudPackage, requestToken, tokenFailure } from './cloud-packages.ts'
 import { type CustomSasl, customSasl } from './custom-sasl.ts'
 import { oauthbearer } from './oauthbearer.ts'
 import { refuseUnknown } from './options.ts'
@@ -43,12 +43,19 @@ const LIFETIME_MS = 300_000
 export function googleManagedKafka(options: GoogleManagedKafkaOptions = {}): CustomSasl {
   check('googleManagedKafka', OPTIONS, options)
   const library = loadCloudPackage('google-auth-library') as { GoogleAuth: new (options: object) => GoogleAuth }
-  const auth = new library.GoogleAuth({ scopes: [SCOPE], keyFile: options.keyFile })
+  const newAuth = (): GoogleAuth => new library.GoogleAuth({ scopes: [SCOPE], keyFile: options.keyFile })
   const principal = options.principal ?? process.env[PRINCIPAL_VARIABLE]
-  return customSasl({
-    mechanism: 'OAUTHBEARER',
-    exchange: () => oauthbearer({ token: () => kafkaToken(auth, principal) }),
-  })
+  let auth = newAuth()
+  const token = (): Promise<string> => {
+    let unanswered: GoogleAuth | null = null
+    return requestToken('Google', async () => {
+      // An instance gives its pending request to every later caller, so only a new one can repeat it.
+      if (auth === unanswered) auth = newAuth()
+      unanswered = auth
+      return kafkaToken(auth, principal)
+    })
+  }
+  return customSasl({ mechanism: 'OAUTHBEARER', exchange: () => oauthbearer({ token }) })
 }
 
 /** The brokers expect the layout of a JWT, with the access token in the place of the signature. */
