@@ -85,9 +85,13 @@ export function orAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<
 
 function timeoutError(what: string, { timeoutMs, setting = 'retryTimeoutMs' }: RetryPolicy, last: Error): Error {
   if (last instanceof KafkaError) return last
-  const error = new TimeoutError(
-    `${what}: did not succeed within ${timeoutMs} ms (${setting}); last error: ${last.message}`,
-  )
+  return timeoutAfter(`${what}: did not succeed within ${timeoutMs} ms (${setting})`, last)
+}
+
+/** A timeout with the message and the fix of the last attempt's error, if there was one. */
+export function timeoutAfter(problem: string, last: Error | null): TimeoutError {
+  if (last === null) return new TimeoutError(problem)
+  const error = new TimeoutError(`${problem}; last error: ${last.message}`)
   const { fix = error.fix } = last as { readonly fix?: string }
   return Object.assign(error, { cause: last, fix })
 }

@@ -27,6 +27,9 @@ export interface ClusterOptions extends ConnectionOptions, BootstrapOptions {
 /** Every broker knows a new topic within this time. A topic that is unknown for longer does not exist. */
 export const UNKNOWN_TOPIC_TIMEOUT_MS = 3_000
 
+/** What ends the retries of a lookup: a signal and the client's retry timeout, or a signal and another timeout. */
+export type LookupLimit = AbortSignal | Pick<RetryPolicy, 'signal' | 'timeoutMs' | 'setting'>
+
 /** The client's metadata of the cluster: brokers, topics and partition leaders. */
 export class Cluster {
   readonly options: ClusterOptions
@@ -65,11 +68,11 @@ export class Cluster {
    * The metadata of a topic, requested if it is missing or stale. Rejects with `KafkaError` UNKNOWN_TOPIC_OR_PARTITION if the brokers do
    * not know the topic for three seconds, and with `TimeoutError` if no broker responds within the retry timeout.
    */
-  async topic(name: string, signal = this.signal): Promise<TopicMetadata> {
+  async topic(name: string, limit: LookupLimit = this.signal): Promise<TopicMetadata> {
     const cachedTopic = this.topics.get(name)
     if (cachedTopic !== undefined && !this.isStale(name)) return cachedTopic
     let deadline: number | undefined
-    return withRetries(`topic ${name}`, this.retryPolicy(signal), async () => {
+    return withRetries(`topic ${name}`, this.retryPolicy(limit), async () => {
       await this.refresh([name])
       const found = this.topics.get(name)
       if (found !== undefined) return found
@@ -100,13 +103,13 @@ export class Cluster {
    * The same, but including partitions that were added since the last metadata request: it refreshes while `partition` is unknown, for as
    * long as metadata may take to propagate. With `Infinity` it refreshes once, so that the result is always fresh.
    */
-  async topicWith(partition: number, name: string, signal = this.signal): Promise<TopicMetadata> {
+  async topicWith(partition: number, name: string, limit: LookupLimit = this.signal): Promise<TopicMetadata> {
     const isNew = this.cachedTopic(name) === null
-    const cachedTopic = await this.topic(name, signal)
+    const cachedTopic = await this.topic(name, limit)
     if (partition < cachedTopic.partitions.length || (isNew && partition === Number.POSITIVE_INFINITY))
       return cachedTopic
     let deadline: number | undefined
-    await withRetries(`topic ${name}`, this.retryPolicy(signal), async () => {
+    await withRetries(`topic ${name}`, this.retryPolicy(limit), async () => {
       await this.refresh([name])
       deadline ??= this.world.now() + UNKNOWN_TOPIC_TIMEOUT_MS
       const isMissing =
@@ -114,7 +117,7 @@ export class Cluster {
       if (isMissing && this.world.now() < deadline)
         throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${name} partition ${partition}`)
     })
-    return this.topic(name, signal)
+    return this.topic(name, limit)
   }
 
   /** The cached metadata, without a request. */
@@ -224,10 +227,10 @@ export class Cluster {
     return this.brokers.lend(pool)
   }
 
-  /** The retry policy for the client's retry timeout. */
-  retryPolicy(signal: AbortSignal = this.signal): RetryPolicy {
+  /** The retry policy with the client's backoff, and by default its retry timeout. */
+  retryPolicy(limit: LookupLimit = this.signal): RetryPolicy {
     const { retryBackoffMs: backoffMs, retryBackoffMaxMs: backoffMaxMs, retryTimeoutMs: timeoutMs } = this.options
-    return { world: this.world, backoffMs, backoffMaxMs, timeoutMs, signal }
+    return { world: this.world, backoffMs, backoffMaxMs, timeoutMs, ...('signal' in limit ? limit : { signal: limit }) }
   }
 
   close(): void {

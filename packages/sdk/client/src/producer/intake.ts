@@ -1,10 +1,10 @@
 import { ErrorCode, isRetriable } from '@millrace/base'
-import type { Cluster } from '../cluster/cluster.ts'
+import { type Cluster, type LookupLimit, UNKNOWN_TOPIC_TIMEOUT_MS } from '../cluster/cluster.ts'
 import type { TopicMetadata } from '../cluster/metadata-cache.ts'
 import { AbortError, KafkaError, sendError, TimeoutError } from '../errors.ts'
 import { approximateBytes, ownRecord } from '../records/encoder.ts'
 import type { ProducerRecord } from '../records/record.ts'
-import { withDeadline } from '../retry.ts'
+import { timeoutAfter, withDeadline } from '../retry.ts'
 import { needing } from '../security/authorization-error.ts'
 import { type ClientTimer, sleep } from '../world.ts'
 import { type PendingRecord, RECORD_OVERHEAD_BYTES } from './batch.ts'
@@ -82,8 +82,8 @@ export class ProducerIntake {
     const isNext = topic !== null && this.waitingForMemory.length === 0 && !this.waitingForTopic.has(name)
     const isNew = topic !== null && (accepted.record.partition ?? 0) >= topic.partitions.length
     if (isNext && encoding === null && this.hasCapacity && !isNew) return this.appendToBatch(accepted, topic, now)
-    const own = encoding === null ? { ...accepted, record: ownRecord(accepted.record) } : accepted
-    this.hold(own, isNew ? this.withPartition(own.record, encoding) : encoding, topic)
+    const own = encoding === null ? { ...accepted, record: ownRecord(accepted.record, this.deps) } : accepted
+    this.hold(own, isNew ? this.withPartition(own, encoding) : encoding, topic)
   }
 
   /** Adds waiting records to their batches while the buffer has space. */
@@ -123,7 +123,7 @@ export class ProducerIntake {
 
   /** Called when the producer is closed, and no record is left. */
   close(): void {
-    this.watching?.cancel()
+    this.stopWatching()
     this.endDraining()
   }
 
@@ -137,12 +137,21 @@ export class ProducerIntake {
   }
 
   /** The partition may have been added since the last metadata request. */
-  private withPartition(record: ProducerRecord, encoding: WaitingRecord['encoding']): Promise<ProducerRecord | Error> {
-    const { cluster, signal } = this.deps
-    return cluster.topicWith(record.partition ?? 0, record.topic, signal).then(
+  private withPartition(
+    { record, deadline }: PendingRecord,
+    encoding: WaitingRecord['encoding'],
+  ): Promise<ProducerRecord | Error> {
+    return this.deps.cluster.topicWith(record.partition ?? 0, record.topic, this.lookupLimit(deadline)).then(
       () => encoding ?? record,
       (error: Error) => needing('write', error),
     )
+  }
+
+  /** A lookup lasts as long as its record may wait, but long enough to find out that a topic does not exist. */
+  private lookupLimit(deadline: number): LookupLimit {
+    const { cluster, signal } = this.deps
+    const timeoutMs = Math.max(Math.ceil(deadline - cluster.world.now()), 2 * UNKNOWN_TOPIC_TIMEOUT_MS)
+    return { signal, timeoutMs, setting: 'deliveryTimeoutMs' }
   }
 
   private endDraining(): void {
@@ -207,6 +216,10 @@ export class ProducerIntake {
     // After `abandon` there may be another list.
     if (this.waitingForTopic.get(name) === waiting) this.waitingForTopic.delete(name)
     this.admit()
+    // These records may now wait behind newer ones of other topics, which expire later.
+    this.waitingForMemory.sort((a, b) => a.accepted.deadline - b.accepted.deadline)
+    this.stopWatching()
+    this.watch()
   }
 
   /** The buffer may be full for longer than a record can wait, for example while a broker does not respond. */
@@ -215,18 +228,26 @@ export class ProducerIntake {
     if (first === undefined || this.watching !== null) return
     const expire = (): void => {
       this.watching = null
-      this.expire(this.waitingForMemory, `topic ${first.record.topic}: the buffer was full for deliveryTimeoutMs`)
+      this.expire(
+        this.waitingForMemory,
+        ({ topic }) => new TimeoutError(`topic ${topic}: the buffer was full for deliveryTimeoutMs`),
+      )
       this.watch()
     }
     const { world } = this.deps.cluster
     this.watching = world.after(Math.max(0, first.deadline - world.now()), expire).unref()
   }
 
+  private stopWatching(): void {
+    this.watching?.cancel()
+    this.watching = null
+  }
+
   /** Fails the first records of a list that have expired. */
-  private expire(waiting: Fifo<WaitingRecord>, problem: string): void {
+  private expire(waiting: Fifo<WaitingRecord>, timeout: (record: ProducerRecord) => TimeoutError): void {
     while ((waiting.first?.accepted.deadline ?? Number.POSITIVE_INFINITY) <= this.deps.cluster.world.now()) {
       const { accepted } = this.release(waiting)
-      if (accepted.track?.ended !== true) this.refuse(accepted, new TimeoutError(problem))
+      if (accepted.track?.ended !== true) this.refuse(accepted, timeout(accepted.record))
     }
     // The application may be waiting for buffer space.
     this.admit()
@@ -235,29 +256,37 @@ export class ProducerIntake {
   /** Resolves with the topic, or an error for all its records. Expired records fail first; null when none is left. */
   private async lookUp(name: string, waiting: Fifo<WaitingRecord>): Promise<TopicMetadata | Error | null> {
     const { cluster, signal } = this.deps
-    const lookup = this.requestMetadata(name, waiting)
-    for (;;) {
-      const { deadline } = (waiting.first as WaitingRecord).accepted
-      const problem = `topic ${name}: no broker returned its metadata within deliveryTimeoutMs`
-      const found = await withDeadline(lookup, { world: cluster.world, deadline, signal, problem }).catch(
-        (error: Error) => error,
+    const { world } = cluster
+    const problem = `topic ${name}: no broker returned its metadata within deliveryTimeoutMs`
+    let cause: Error | null = null
+    const lookup = this.requestMetadata(name, waiting, (error) => (cause = error))
+    for (let first = waiting.first; first !== undefined; first = waiting.first) {
+      // The lookup resolves with its errors, so a rejection means that the record has expired or the producer is closed.
+      const found = await withDeadline(lookup, { world, deadline: first.accepted.deadline, signal, problem }).catch(
+        (error: Error) => (signal.aborted ? error : null),
       )
-      if (!(found instanceof TimeoutError) || this.deps.cluster.world.now() < deadline) return found
-      this.expire(waiting, problem)
-      if (waiting.length > 0) continue
-      if (this.waitingForTopic.get(name) === waiting) this.waitingForTopic.delete(name)
-      return null
+      if (found !== null) return found
+      this.expire(waiting, () => timeoutAfter(problem, cause))
     }
+    if (this.waitingForTopic.get(name) === waiting) this.waitingForTopic.delete(name)
+    return null
   }
 
-  /** For a topic that was in use, an outage fails records only at their delivery timeout, as it does those in batches. */
-  private async requestMetadata(name: string, waiting: Fifo<WaitingRecord>): Promise<TopicMetadata | Error> {
+  /** Retries while records wait, so that an outage fails each at its own delivery timeout, as it does those in batches. */
+  private async requestMetadata(
+    name: string,
+    waiting: Fifo<WaitingRecord>,
+    failed: (cause: Error) => void,
+  ): Promise<TopicMetadata | Error | null> {
     const { cluster, signal } = this.deps
-    for (;;) {
-      const found = await cluster.topic(name, signal).catch((error: Error) => needing('write', error))
-      if (!isRetriable(found) || cluster.cachedTopic(name) === null || waiting.length === 0) return found
+    for (let first = waiting.first; first !== undefined; first = waiting.first) {
+      const limit = this.lookupLimit(first.accepted.deadline)
+      const found = await cluster.topic(name, limit).catch((error: Error) => needing('write', error))
+      if (!(found instanceof Error) || !isRetriable(found)) return found
+      failed(found.cause instanceof Error ? found.cause : found)
       await sleep(cluster.world, cluster.options.retryBackoffMs, signal)
     }
+    return null
   }
 
   private refuse(accepted: PendingRecord, error: Error): void {
@@ -299,7 +328,7 @@ function inTime(
   encoding: Promise<ProducerRecord | Error>,
   { cluster: { world }, signal }: IntakeDeps,
 ): Promise<ProducerRecord | Error> {
-  const problem = `topic ${record.topic}: a format could not prepare the record within deliveryTimeoutMs`
+  const problem = `topic ${record.topic}: the metadata of its partition did not arrive, or a format could not prepare the record within deliveryTimeoutMs`
   return withDeadline(encoding, { world, deadline, signal, problem }).catch((error: Error) => error)
 }
 
@@ -320,6 +349,13 @@ class Fifo<T> {
 
   push(item: T): void {
     this.items.push(item)
+  }
+
+  /** Items that compare as equal keep their order. */
+  sort(compare: (a: T, b: T) => number): void {
+    this.items.splice(0, this.from)
+    this.from = 0
+    this.items.sort((a, b) => compare(a as T, b as T))
   }
 
   shift(): T | undefined {

@@ -17,7 +17,7 @@ export interface BatchSettings {
   readonly maxBatchBytes: number
 }
 
-/** An open batch accepts no records after this time, so that new records do not expire together with old ones. */
+/** A batch accepts no record that was sent this much later than its first, with which it would expire. */
 const MAX_BATCH_AGE_MS = 1_000
 const FIRST_CAPACITY_BYTES = 4_096
 
@@ -139,7 +139,7 @@ export class PartitionQueue {
     const last = this.batches.at(-1)
     const size = contentBytes(record)
     if (last !== undefined && !last.sealed && last.failures === 0) {
-      const isYoung = now - last.openedAt <= this.settings.lingerMs + MAX_BATCH_AGE_MS
+      const isYoung = record.deadline - last.deadline <= this.settings.lingerMs + MAX_BATCH_AGE_MS
       if (isYoung && last.size + size <= this.limit && isSameDelivery(last.delivery, record.delivery)) return last
     }
     const batch = new ProducerBatch(record, now, Math.max(this.capacity, Math.min(size + 128, this.limit)))

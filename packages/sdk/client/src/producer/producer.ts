@@ -83,7 +83,9 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     this.settings = producerSettings(options)
     const { flushes, settings } = this
     const { key, value, partitioner = 'murmur2', onDelivery = null, mayWrite = () => true } = options
-    this.encoder = key === undefined && value === undefined ? null : new RecordEncoder(options)
+    const hasCustomPartitioner = typeof partitioner !== 'string'
+    this.encoder =
+      key === undefined && value === undefined ? null : new RecordEncoder(options, { hasCustomPartitioner })
     this.validator = new RecordValidator(options)
     this.onDelivery = onDelivery
     this.tracing = cluster.options.tracing
@@ -106,13 +108,13 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
       sender.hasOpenBatch(topic, partition),
     )
     this.sender = sender
-    this.scheduling = new Scheduling({ cluster, chooser, signal })
+    this.scheduling = new Scheduling({ cluster, chooser, signal, deliveryTimeoutMs: settings.deliveryTimeoutMs })
     this.intake = new ProducerIntake({
       cluster,
       sender,
       flushes,
       chooser,
-      hasCustomPartitioner: typeof partitioner !== 'string',
+      hasCustomPartitioner,
       bufferBytes: settings.bufferBytes,
       signal,
     })

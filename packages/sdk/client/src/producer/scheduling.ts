@@ -54,6 +54,7 @@ export interface SchedulingDeps {
   readonly chooser: Pick<PartitionChooser<unknown, unknown>, 'choose' | 'hashName'>
   /** Aborted when the producer is closed. */
   readonly signal: AbortSignal
+  readonly deliveryTimeoutMs: number
 }
 
 export class Scheduling {
@@ -70,13 +71,17 @@ export class Scheduling {
 
   /** The record for the schedule topic. A promise never rejects, but resolves with the error. Throws `TypeError` and `KafkaError`. */
   wrap(record: AnyRecord, encoded: Encoded): Encoded {
-    const { cluster, signal } = this.deps
+    const { cluster, chooser, signal, deliveryTimeoutMs: timeoutMs } = this.deps
     const { topic, partition = 0 } = record
     const schedule = this.scheduleOf(record)
     const known = cluster.isStale(topic) ? null : cluster.cachedTopic(topic)
     const isLoading = encoded instanceof Promise
     if (!isLoading && known !== null && partition < known.partitions.length) return this.build(encoded, schedule, known)
-    return Promise.all([isLoading ? encoded : ownRecord(encoded), cluster.topicWith(partition, topic, signal)])
+    const waiting = isLoading ? encoded : ownRecord(encoded, { hasCustomPartitioner: chooser.hashName === null })
+    return Promise.all([
+      waiting,
+      cluster.topicWith(partition, topic, { signal, timeoutMs, setting: 'deliveryTimeoutMs' }),
+    ])
       .then(([own, target]) => (own instanceof Error ? own : this.build(own, schedule, target)))
       .catch((error: Error) => needing('write', error))
   }

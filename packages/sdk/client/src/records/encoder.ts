@@ -2,6 +2,7 @@ import { argument, errorMessage, isRetriable } from '@millrace/base'
 import type { Format, FormatContext, RecordFormats } from './formats.ts'
 import { checkLimits } from './record-checks.ts'
 import { type Data, headerEntries, isData, type ProducerHeaders, type ProducerRecord } from './record.ts'
+import { type Snapshot, snapshot } from './snapshot.ts'
 
 /** A format could not encode a key or a value. The record was not sent. */
 export class EncodingError extends Error {
@@ -26,7 +27,8 @@ export class EncodingError extends Error {
 
 /** A record whose key and value are bytes, with the original record. */
 class EncodedRecord<K, V> implements ProducerRecord {
-  readonly original: ProducerRecord<K, V>
+  /** The record of the application, or a snapshot of it if this one has to wait. */
+  original: ProducerRecord<K, V> | Snapshot<ProducerRecord<K, V>>
   readonly topic: string
   readonly key: Data | null
   readonly value: Data | null
@@ -53,25 +55,27 @@ class EncodedRecord<K, V> implements ProducerRecord {
 
 /** The record as the application has sent it. */
 export function originalRecord<K, V>(record: ProducerRecord): ProducerRecord<K, V> {
-  return record instanceof EncodedRecord ? record.original : (record as ProducerRecord<K, V>)
+  const original = record instanceof EncodedRecord ? record.original : (record as ProducerRecord<K, V>)
+  return typeof original === 'function' ? original() : original
 }
 
-/** A copy for a record that has to wait: the application may change what it has passed to `send`. */
-export function ownRecord<K, V>(record: ProducerRecord<K, V>): ProducerRecord<K, V> {
-  if (!(record instanceof EncodedRecord)) return deepCopy({ ...record })
-  const { original, key, value, headers } = record
-  return new EncodedRecord(deepCopy(original), deepCopy(key), deepCopy(value), deepCopy(headers)) as ProducerRecord<
-    K,
-    V
-  >
+/**
+ * A copy for an encoded record that has to wait: the application may change what it has passed to `send`. Only a custom
+ * partitioner reads the original record again.
+ */
+export function ownRecord(
+  record: ProducerRecord,
+  { hasCustomPartitioner }: { readonly hasCustomPartitioner: boolean },
+): ProducerRecord {
+  const { key = null, value, headers } = record
+  const ownHeaders = headers && headerEntries(headers).map(([name, data]) => ({ key: name, value: copyData(data) }))
+  const own = new EncodedRecord(record, copyData(key), copyData(value), ownHeaders)
+  own.original = hasCustomPartitioner ? snapshot(originalRecord<Data, Data>(record)) : own
+  return own
 }
 
-/** Copies bytes, arrays and plain objects. Other values, such as strings and dates, are not copied. */
-function deepCopy<T>(value: T): T {
-  if (value instanceof Uint8Array) return (Buffer.isBuffer(value) ? Buffer.from(value) : Uint8Array.from(value)) as T
-  if (Array.isArray(value)) return value.map(deepCopy) as T
-  if (!isPlainObject(value)) return value
-  return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, deepCopy(part)])) as T
+function copyData(data: Data | null): Data | null {
+  return data instanceof Uint8Array ? Buffer.from(data) : data
 }
 
 /** The approximate encoded size of a value. */
@@ -89,9 +93,11 @@ function isPlainObject(value: unknown): value is Readonly<Record<string, unknown
 export class RecordEncoder<K, V> {
   private readonly formats: RecordFormats<K, V>
   private readonly mustPrepare: boolean
+  private readonly hasCustomPartitioner: boolean
   private readonly droppedHeaders: readonly string[]
 
-  constructor(formats: RecordFormats<K, V>) {
+  constructor(formats: RecordFormats<K, V>, { hasCustomPartitioner = false } = {}) {
+    this.hasCustomPartitioner = hasCustomPartitioner
     this.formats = formats
     this.mustPrepare = formats.key?.prepareEncode !== undefined || formats.value?.prepareEncode !== undefined
     this.droppedHeaders = [formats.key?.describedBy?.key, formats.value?.describedBy?.value].filter(
@@ -108,9 +114,10 @@ export class RecordEncoder<K, V> {
     const { key, value } = this.formats
     const missing = [prepare(record, 'key', key), prepare(record, 'value', value)].filter((one) => one !== undefined)
     if (missing.length === 0) return this.encodeNow(record)
-    const own = ownRecord(record)
+    const { hasCustomPartitioner } = this
+    const sent = snapshot(record)
     return Promise.all(missing)
-      .then(() => this.encodeNow(own))
+      .then(() => ownRecord(this.encodeNow(sent()), { hasCustomPartitioner }))
       .catch((error: Error) => error)
   }
 

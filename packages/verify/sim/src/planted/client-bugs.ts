@@ -30,8 +30,8 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
   bug('a closed producer keeps a timer', ['sdk/client/src/producer/intake.ts', 'this.watching?.cancel()', '']),
   bug('nobody hears of the room that expired records leave', [
     'sdk/client/src/producer/intake.ts',
-    'new TimeoutError(problem)) } this.admit()',
-    'new TimeoutError(problem)) }',
+    'timeout(accepted.record)) } this.admit()',
+    'timeout(accepted.record)) }',
   ]),
   bug('an unknown error of a broker ends a consumer', [
     'sdk/client/src/error-reactions.ts',
@@ -40,7 +40,7 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
   ]),
   bug('a producer does not copy records that have to wait', [
     'sdk/client/src/producer/intake.ts',
-    'const own = encoding === null ? { ...accepted, record: ownRecord(accepted.record) } : accepted',
+    'const own = encoding === null ? { ...accepted, record: ownRecord(accepted.record, this.deps) } : accepted',
     'const own = accepted',
   ]),
   bug('a closed consumer keeps its connections', [

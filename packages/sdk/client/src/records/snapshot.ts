@@ -1,0 +1,125 @@
+// A format may encode a value long after `send`, when the application has changed it. No copy is faithful for every
+// object, because of private fields and comparisons by identity. So a snapshot rebuilds only what has changed.
+import { isDeepStrictEqual } from 'node:util'
+
+/** Returns the value with the content that it had. Call it once, and use the result before the application runs again. */
+export type Snapshot<T> = () => T
+
+/** A getter may return a new instance with the same getter, so they are followed only to this depth. */
+const MAX_GETTER_DEPTH = 3
+
+interface Walk {
+  readonly seen: Map<object, Snapshot<unknown>>
+  readonly getterDepth: number
+}
+
+/** Records bytes, dates, collections, enumerable properties, and what getters and `toJSON` show of private fields. */
+export function snapshot<T>(value: T): Snapshot<T> {
+  return capture(value, { seen: new Map(), getterDepth: 0 }) as Snapshot<T>
+}
+
+function capture(value: unknown, walk: Walk): Snapshot<unknown> {
+  if (typeof value !== 'object' || value === null) return () => value
+  const known = walk.seen.get(value)
+  if (known !== undefined) return known
+  // A circular reference keeps pointing to the original.
+  walk.seen.set(value, () => value)
+  const restore = captureObject(value, walk)
+  let restored: unknown
+  const once = (): unknown => (restored ??= restore())
+  walk.seen.set(value, once)
+  return once
+}
+
+function captureObject(value: object, walk: Walk): Snapshot<unknown> {
+  const ofParts = (read: () => unknown[], rebuild: (parts: unknown[]) => unknown): Snapshot<unknown> => {
+    const captured = read().map((part) => capture(part, walk))
+    return () => {
+      const parts = captured.map((restore) => restore())
+      return areIdentical(parts, read()) ? value : rebuild(parts)
+    }
+  }
+  if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer) return captureBytes(value)
+  if (Array.isArray(value))
+    return ofParts(
+      () => value,
+      (items) => items,
+    )
+  if (value instanceof Date)
+    return ofParts(
+      () => [value.getTime()],
+      ([ms]) => new Date(ms as number),
+    )
+  if (value instanceof Set)
+    return ofParts(
+      () => [...value],
+      (items) => new Set(items),
+    )
+  if (value instanceof Map)
+    return ofParts(
+      () => [...value].flat(),
+      (parts) => new Map(toPairs(parts)),
+    )
+  return captureProperties(value, walk)
+}
+
+function captureBytes(value: ArrayBufferView | ArrayBuffer): Snapshot<unknown> {
+  // The method `slice` of a Buffer does not copy, and `structuredClone` copies the whole memory behind a view.
+  const copy = Buffer.isBuffer(value)
+    ? Buffer.from(value)
+    : value instanceof DataView
+      ? structuredClone(value)
+      : (value as Uint8Array).slice()
+  return () => (isDeepStrictEqual(value, copy) ? value : copy)
+}
+
+function captureProperties(value: object, walk: Walk): Snapshot<unknown> {
+  const prototype = Object.getPrototypeOf(value) as object | null
+  const getters = walk.getterDepth < MAX_GETTER_DEPTH ? privateGetters(prototype) : []
+  const deeper = { ...walk, getterDepth: walk.getterDepth + 1 }
+  const own = Object.entries(value)
+    .flat()
+    .map((part) => capture(part, walk))
+  const shown = getters.map((name) => capture(readGetter(value, name), deeper))
+  return () => {
+    const parts = own.map((restore) => restore())
+    const results = shown.map((restore) => restore())
+    const showsSame = getters.every((name, at) => isDeepStrictEqual(results[at], readGetter(value, name)))
+    if (showsSame && areIdentical(parts, Object.entries(value).flat())) return value
+    const properties: PropertyDescriptorMap = Object.getOwnPropertyDescriptors(value)
+    for (const name of Object.keys(value)) Reflect.deleteProperty(properties, name)
+    for (const [at, name] of getters.entries())
+      properties[name] = { value: name === 'toJSON' ? () => results[at] : results[at] }
+    return Object.create(prototype, {
+      ...properties,
+      ...Object.getOwnPropertyDescriptors(Object.fromEntries(toPairs(parts))),
+    })
+  }
+}
+
+/** The names of the getters, and `toJSON`, of the classes in a prototype chain that use private fields. */
+function privateGetters(prototype: object | null): readonly string[] {
+  if (prototype === null || prototype === Object.prototype) return []
+  const inherited = privateGetters(Object.getPrototypeOf(prototype) as object | null)
+  // JavaScript has no reflection for private fields, except for the source of the class.
+  if (!String(prototype.constructor).includes('.#')) return inherited
+  const members = Object.entries(Object.getOwnPropertyDescriptors(prototype))
+  return [...inherited, ...members.flatMap(([name, member]) => ('get' in member || name === 'toJSON' ? [name] : []))]
+}
+
+/** A getter that throws must not fail the record, because its format may never read it. */
+function readGetter(value: object, name: string): unknown {
+  try {
+    return name === 'toJSON' ? (value as { toJSON(): unknown }).toJSON() : Reflect.get(value, name)
+  } catch {
+    return undefined
+  }
+}
+
+function areIdentical(one: readonly unknown[], other: readonly unknown[]): boolean {
+  return one.length === other.length && one.every((part, at) => Object.is(part, other[at]))
+}
+
+function toPairs(parts: readonly unknown[]): [unknown, unknown][] {
+  return Array.from({ length: parts.length / 2 }, (_, at) => [parts[2 * at], parts[2 * at + 1]])
+}
