@@ -118,12 +118,10 @@ export class Brokers {
       }
       const sendOverOwn = (): Promise<R> => pool.connect(from).then(sendOver)
       const borrowed = mayBorrow && pool.existing(from) === null ? this.idleConnection(from) : null
-      // The lender may be closed at any time.
-      const response = await (borrowed === null
-        ? sendOverOwn()
-        : sendOver(borrowed).catch((error: Error) =>
-            error instanceof ClosedError ? sendOverOwn() : Promise.reject(error),
-          ))
+      // A producer that has lent or adopted the connection may close it. Only the closing of `pool` ends the request.
+      const response = await (borrowed === null ? sendOverOwn() : sendOver(borrowed)).catch((error: Error) =>
+        error instanceof ClosedError && !isOver() ? sendOverOwn() : Promise.reject(error),
+      )
       if (isRetriableCode((response as { readonly errorCode?: number }).errorCode ?? 0)) failed(from)
       else this.failedAt.delete(formatAddress(from))
       return { response, from }

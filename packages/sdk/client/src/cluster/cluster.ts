@@ -206,6 +206,16 @@ export class Cluster {
     return pool.connect(this.addressOf(id))
   }
 
+  /**
+   * As `broker`, but may take over the connection of the lookups. That must lead to the broker's advertised address,
+   * because any other bootstrap address may be a load balancer.
+   */
+  async adoptOrConnect(pool: ConnectionPool, id: number): Promise<Connection> {
+    const address = this.addressOf(id)
+    pool.adopt(this.pool, address)
+    return pool.connect(address)
+  }
+
   /** Sends a request to one broker after another until one responds, so several may get it. Brokers that failed recently are tried last. */
   async sendToAny<Q, R>(
     api: Api<Q, R>,

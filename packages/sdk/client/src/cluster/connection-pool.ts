@@ -61,6 +61,16 @@ export class ConnectionPool {
     return known?.open === true && this.established.has(known) ? known : null
   }
 
+  /** Takes over an idle connection of another pool as the first one to this address, which saves its handshakes. */
+  adopt(other: ConnectionPool, address: Address): void {
+    const key = formatAddress(address)
+    const connection = this.closed || this.connections.has(key) ? null : other.existing(address)
+    if (connection === null || !connection.isIdle || !connection.isFresh) return
+    other.connections.delete(key)
+    this.connections.set(key, connection)
+    this.established.add(connection)
+  }
+
   private failed(key: string): void {
     const count = this.failures.get(key)?.count ?? 0
     const pauseMs = count === 0 ? 0 : backoff({ ...RECONNECT, world: this.options.world }, count - 1)

@@ -80,6 +80,7 @@ export class Connection {
   rejectedAt = Number.NEGATIVE_INFINITY
   /** The number of responses received. */
   private responses = 0
+  private respondedAt = Number.NEGATIVE_INFINITY
   private failure: Error | null = null
   /** Rejects when the connection fails. */
   private readonly broken = Promise.withResolvers<never>()
@@ -120,6 +121,11 @@ export class Connection {
   /** Whether no request is in flight. */
   get isIdle(): boolean {
     return this.waiting.length === 0 && this.held === null
+  }
+
+  /** Whether the broker has just responded. A connection that was silent for longer may have been dropped unnoticed. */
+  get isFresh(): boolean {
+    return this.options.world.now() - this.respondedAt < PROMPT_MS
   }
 
   /** The highest version of an API that both sides support. Throws `KafkaError` UNSUPPORTED_VERSION if there is none. */
@@ -350,6 +356,7 @@ export class Connection {
     const value = this.decoder.decode(waiting, frame)
     this.waiting.shift()
     this.responses++
+    this.respondedAt = this.options.world.now()
     waiting.timer.cancel()
     this.report(waiting, null, frame.length)
     waiting.resolve(value)

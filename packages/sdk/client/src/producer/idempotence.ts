@@ -11,6 +11,8 @@ import { isAccessError } from '../security/authorization-error.ts'
 /** The maximum epoch of a producer id. */
 const LAST_EPOCH = 0x7ffe
 const LAST_SEQUENCE = 0x7fff_ffff
+/** A refused prefetch fails only a batch that follows within this time, because an ACL may have been added since. */
+const PREFETCH_MS = 1_000
 
 /** The source of a producer id: any broker, or the transaction coordinator. */
 export interface ProducerIds {
@@ -23,20 +25,35 @@ export interface ProducerIds {
   renew(): void
 }
 
-/** The id of an idempotent producer. A broker assigns it when the first batch is sent. */
+/** The id of an idempotent producer. A broker assigns it when the first record is sent. */
 export class ProducerIdentity implements ProducerIds {
   readonly transactionalId = null
   readonly produceApi = ProduceApi
   private readonly cluster: Cluster
+  private readonly signal: AbortSignal
   private requested: Promise<ProducerEpoch> | null = null
+  private prefetched: { readonly id: Promise<ProducerEpoch>; readonly untilMs: number } | null = null
   private present: ProducerEpoch | null = null
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: Cluster, signal: AbortSignal) {
+    this.signal = signal
     this.cluster = cluster
+  }
+
+  /** Starts the request whose result the next call of `prepare` returns. */
+  prefetch(): void {
+    const id = this.obtain()
+    if (id instanceof Promise) this.prefetched = { id, untilMs: this.cluster.world.now() + PREFETCH_MS }
   }
 
   /** Rejects as `withRetries` does, and with `KafkaError` if the broker assigns no id. The next call then retries. */
   prepare(): Promise<ProducerEpoch> | ProducerEpoch {
+    const { prefetched } = this
+    this.prefetched = null
+    return prefetched !== null && this.cluster.world.now() < prefetched.untilMs ? prefetched.id : this.obtain()
+  }
+
+  private obtain(): Promise<ProducerEpoch> | ProducerEpoch {
     const known = this.present ?? this.requested
     if (known !== null) return known
     const requested = this.request()
@@ -52,13 +69,14 @@ export class ProducerIdentity implements ProducerIds {
 
   /** Lets the next call of `prepare` request a new id. */
   renew(): void {
+    this.prefetched = null
     this.requested = null
     this.present = null
   }
 
   private request(): Promise<ProducerEpoch> {
     const { cluster } = this
-    return withRetries('producer id', cluster.retryPolicy(), async () => {
+    return withRetries('producer id', cluster.retryPolicy(this.signal), async () => {
       const response = await cluster
         .sendToAny(InitProducerIdApi, NO_IDENTITY)
         .catch((error: Error) => Promise.reject(explainError(error)))

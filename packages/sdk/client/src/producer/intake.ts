@@ -172,6 +172,7 @@ export class ProducerIntake {
     this.append(first, accepted, { encoding })
     this.waitingForTopic.set(topic, first)
     void this.prepare(topic, first)
+    this.deps.sender.prefetchId()
   }
 
   private append(
@@ -280,7 +281,10 @@ export class ProducerIntake {
   ): Promise<TopicMetadata | Error | null> {
     const { cluster, signal } = this.deps
     for (let first = waiting.first; first !== undefined; first = waiting.first) {
-      const limit = this.lookupLimit(first.accepted.deadline)
+      // Rounds that end before the deadline provide the cause for the records' errors.
+      const limit = this.lookupLimit(
+        Math.min(first.accepted.deadline, cluster.world.now() + cluster.options.retryTimeoutMs),
+      )
       const found = await cluster.topic(name, limit).catch((error: Error) => needing('write', error))
       if (!(found instanceof Error) || !isRetriable(found)) return found
       failed(found.cause instanceof Error ? found.cause : found)

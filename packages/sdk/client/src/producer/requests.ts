@@ -117,7 +117,7 @@ export class ProduceRequests {
     try {
       const request = await this.encode(batches)
       await before
-      const connection = await this.cluster.broker(this.pool, leader)
+      const connection = await this.cluster.adoptOrConnect(this.pool, leader)
       this.size.adaptTo(connection.version(ProduceApi))
       this.beforeRequest()
       for (const { batch } of batches) batch.attempted()

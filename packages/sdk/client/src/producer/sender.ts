@@ -63,7 +63,7 @@ export class ProducerSender {
     this.cluster = cluster
     this.options = options
     this.hooks = hooks
-    this.ids = hooks.transactional ?? (options.idempotent ? new ProducerIdentity(cluster) : null)
+    this.ids = hooks.transactional ?? (options.idempotent ? new ProducerIdentity(cluster, hooks.signal) : null)
     const { maxRequestBytes = cluster.options.maxRequestBytes, transactionalId } = options
     this.size = new RequestSize(maxRequestBytes, [cluster.options.clientId, transactionalId])
     this.requests = new ProduceRequests({
@@ -118,6 +118,11 @@ export class ProducerSender {
     }
     if (queue.full) this.schedule()
     else if (isNew) this.wakeAt(Math.min(this.dueAt(queue), batch.deadline), now)
+  }
+
+  /** Requests the producer id ahead of the first batch, so that it shares a round trip with the metadata. */
+  prefetchId(): void {
+    if (this.ids instanceof ProducerIdentity) this.ids.prefetch()
   }
 
   /** Sends the batches for which a flush waits. */

@@ -239,7 +239,9 @@ export class ShareModel {
     const group = { ...fields, resourceType: 32, resourceName: 'workers' }
     const coordinator = { ...FINE, key: 'workers', nodeId: 1, host: 'model', port: 1 }
     if (api === 'ApiVersions') return this.versionsOf(broker)
-    if (api === 'Metadata') return this.metadata()
+    if (api === 'SaslHandshake') return { ...fields, mechanisms: [] }
+    if (api === 'SaslAuthenticate') return { ...fields, authBytes: Buffer.alloc(0), sessionLifetimeMs: 0 }
+    if (api === 'Metadata') return { ...this.metadata(), ...fields }
     if (api === 'FindCoordinator') return { ...FINE, nodeId: 0, host: '', port: 0, coordinators: [coordinator] }
     if (api === 'DescribeConfigs' && (request as DescribeConfigsRequest).resources[0]?.resourceType === BROKER_RESOURCE)
       return { ...FINE, results: [this.brokerConfigs(broker)] }
