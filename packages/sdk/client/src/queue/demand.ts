@@ -15,6 +15,8 @@ const HORIZON_ROUND_TRIPS = 3
 const MIN_HORIZON_MS = 100
 /** Jobs that take more round trips than this are not prefetched, because their slots idle at most a tenth of the time. */
 const LONG_JOB_ROUND_TRIPS = 15
+/** A job that lasts as long as this many long ones has stalled, and says nothing about the speed of the next. */
+const STALL_LONG_JOBS = 4
 /** A few short jobs say little about the next thousand, so each one justifies prefetching only this many. */
 const GROWTH = 4
 const MAX_JOBS_PER_MS = 10
@@ -30,8 +32,10 @@ const SAMPLE_WEIGHT = 1 / 4
 export class Prefetch {
   private readonly concurrency: number
   private horizonMs = MIN_HORIZON_MS
-  /** The number of recent jobs and their total duration, as of `updatedMs`. Both decay over the horizon. */
+  private longJobMs = MIN_HORIZON_MS
+  /** The number of recent jobs, how many of them stalled, and the duration of the others. All decay over the horizon. */
   private jobs = 0
+  private stalls = 0
   private totalMs = 0
   private updatedMs = Number.NEGATIVE_INFINITY
 
@@ -42,23 +46,26 @@ export class Prefetch {
   finished(startMs: number, nowMs: number): void {
     this.decay(nowMs)
     this.jobs++
-    this.totalMs += nowMs - startMs
+    const durationMs = nowMs - startMs
+    if (durationMs > STALL_LONG_JOBS * this.longJobMs) this.stalls++
+    else this.totalMs += durationMs
   }
 
   limit(roundTripMs: number, nowMs: number): number {
     this.horizonMs = Math.max(MIN_HORIZON_MS, HORIZON_ROUND_TRIPS * roundTripMs)
+    this.longJobMs = Math.max(MIN_HORIZON_MS, LONG_JOB_ROUND_TRIPS * roundTripMs)
     this.decay(nowMs)
     const justified = Math.floor(GROWTH * this.jobs)
-    if (justified === 0) return 0
-    const jobMs = this.totalMs / this.jobs
-    if (jobMs > Math.max(MIN_HORIZON_MS, LONG_JOB_ROUND_TRIPS * roundTripMs)) return 0
-    const jobsPerMs = Math.min(this.concurrency / jobMs, MAX_JOBS_PER_MS)
+    const areLong = this.totalMs / this.longJobMs + STALL_LONG_JOBS * this.stalls > this.jobs
+    if (justified === 0 || areLong) return 0
+    const jobsPerMs = Math.min((this.concurrency * this.jobs) / this.totalMs, MAX_JOBS_PER_MS)
     return Math.min(justified, Math.ceil(jobsPerMs * this.horizonMs))
   }
 
   private decay(nowMs: number): void {
     const weight = Math.exp((this.updatedMs - nowMs) / this.horizonMs)
     this.jobs *= weight
+    this.stalls *= weight
     this.totalMs *= weight
     this.updatedMs = nowMs
   }

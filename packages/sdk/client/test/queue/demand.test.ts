@@ -22,6 +22,13 @@ test('jobs share their fetches and acknowledgements when only one broker has any
   expect(client.metrics().commits).toBeLessThan(10)
 })
 
+test('prefetching resumes within a few fetches after a handler has stalled', async () => {
+  const { model, client } = start()
+  model.append(['slow', ...numbered(500)])
+  await model.until(() => model.slots.every(({ state }) => state === 'accepted'))
+  expect(client.metrics().commits).toBeLessThan(14)
+})
+
 test('short jobs in the past do not make a worker take a burst of long ones', async () => {
   const { model, client } = start()
   model.append(numbered(500))
