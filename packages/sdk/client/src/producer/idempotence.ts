@@ -35,7 +35,7 @@ export class ProducerIdentity implements ProducerIds {
   private prefetched: { readonly id: Promise<ProducerEpoch>; readonly untilMs: number } | null = null
   private present: ProducerEpoch | null = null
 
-  constructor(cluster: Cluster, signal: AbortSignal) {
+  constructor(cluster: Cluster, signal: AbortSignal = cluster.signal) {
     this.signal = signal
     this.cluster = cluster
   }

@@ -1,10 +1,10 @@
-import { expect, test } from 'vitest'
+import { expect, inject, test } from 'vitest'
 import { TOPIC } from '../cluster/model-cluster.ts'
 import { numbered } from '../numbered-records.ts'
 import { ShareModel } from './share-model.ts'
 
 const FIRST_SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
-const SEEDS = Array.from({ length: 40 * Number(process.env['MILLRACE_DEPTH'] ?? 1) }, (_, at) => FIRST_SEED + at)
+const SEEDS = Array.from({ length: 40 * inject('depth') }, (_, at) => FIRST_SEED + at)
 
 test.each(SEEDS)(
   'while jobs wait at any broker, a worker keeps its slots busy and hoards none (seed %i)',
