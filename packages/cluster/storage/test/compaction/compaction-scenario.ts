@@ -93,7 +93,11 @@ export class CompactionLife {
   /** Searches by time that have not answered yet. */
   private searches = 0
 
-  constructor(seed: number, observe: () => ProducerObserver = () => new TransactionList()) {
+  constructor(
+    seed: number,
+    observe: () => ProducerObserver = () => new TransactionList(),
+    options: Partial<LogDirectoryOptions> = {},
+  ) {
     this.seed = seed
     this.random = new TestRandom(seed)
     this.config = settingsOf(this.random)
@@ -102,6 +106,7 @@ export class CompactionLife {
       delayedBytes: [0, 2000, 1 << 18][seed % 3] as number,
       journalFileBytes: 16 * 1024,
       observe,
+      ...options,
     }
     this.opened = this.open()
     this.log = createLog(this.opened, this.config).log

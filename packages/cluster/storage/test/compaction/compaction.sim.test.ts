@@ -22,6 +22,14 @@ describe('a compacted log', () => {
     expect(run.gone).toBeGreaterThan(0)
   })
 
+  it.each(Array.from({ length: seeds }, (_, i) => first + i))('has it with little free space, seed %i', (seed) => {
+    const run = new CompactionLife(seed, undefined, { reserveBytes: 0 })
+    // Each check finds another amount, so that passes measure their results, divide groups, and run out of space.
+    Object.defineProperty(run.disk, 'free', { get: () => 300 + run.random.below(1200) })
+    run.run(100)
+    expect(run.gone).toBeGreaterThan(0)
+  })
+
   it('answers a search that waits for the index of a segment that is replaced', () => {
     const run = new CompactionLife(1551475279)
     run.run(100)
