@@ -329,7 +329,7 @@ export interface Groups {
   partitionOf(groupId: string): number
   /** The partition whose leader coordinates the group. Null if `__consumer_offsets` doesn't exist; then it is being created. */
   coordinatorPartition(groupId: string): PartitionImage | null
-  /** Whether this broker is just beginning to coordinate the group, or any group for null. A request may wait for that. */
+  /** Whether this broker is just beginning to coordinate the group, or any group for null. */
   isStarting(groupId: string | null): boolean
   /** Has `__share_group_state` created unless it exists, and returns whether it does. */
   prepareShareState(): boolean

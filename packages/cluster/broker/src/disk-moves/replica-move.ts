@@ -11,7 +11,7 @@ import type { CopyThrottle } from './copy-throttle.ts'
 /** The replica is suspended when the copy lacks at most this much, or when a pass was so short that the next one will be, too. */
 const LAST_PASS_BYTES = 1 << 20
 const SHORT_PASS = { us: 500_000, missingBytes: 64 << 20 }
-/** If the last pass takes longer, the move fails. Each retry would take the replica out of service for as long again. */
+/** If the last pass takes longer, the move fails. Each retry would suspend the replica for as long again. */
 const LAST_PASS_TIMEOUT_US = 10_000_000
 const RETRY_US = 1_000_000
 /** A copy catches up within this multiple of the log's size, unless the log is written at over 75% of the rate of the copy. */

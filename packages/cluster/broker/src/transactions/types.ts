@@ -21,7 +21,7 @@ export interface Transactions {
   submit<R>(call: TransactionCall<R>): () => void
   /** The partition whose leader coordinates the transactional id. Null if `__transaction_state` doesn't exist; then it is being created. */
   coordinatorPartition(transactionalId: string): PartitionImage | null
-  /** Whether this broker is just beginning to coordinate the id, or any id for null. A request may wait for that. */
+  /** Whether this broker is just beginning to coordinate the id, or any id for null. */
   isStarting(transactionalId: string | null): boolean
   /** The transactions of this broker; COORDINATOR_LOAD_IN_PROGRESS while any partition is being loaded. */
   list(): readonly TransactionView[] | ErrorCode

@@ -101,7 +101,7 @@ export class Compactor {
     })
   }
 
-  /** Each log gets one pass per round, so that logs which are always dirtier or always fail cannot starve the others. */
+  /** Each log gets one pass per round, so that logs which are always dirtier or always fail cannot starve others. */
   private takeNext(plans: readonly CompactionPlan[]): CompactionPlan | undefined {
     const paused = new Set(Array.from(this.pauses, ({ log }) => log))
     const ready = plans.filter(({ log }) => !this.failed.has(log) && !paused.has(log))

@@ -7,8 +7,8 @@ const LOAD = 0.75
 const MIN_SLOTS = 16
 
 /**
- * The latest offset of every key in a part of a log, in memory of a fixed size. Two keys with the same digest would lose
- * a record. Digests therefore have 128 bits and depend on a secret of this map, so that no producer can choose such keys.
+ * The latest offset of every key in a part of a log, in memory of a fixed size. Two keys with the same digest would
+ * lose a record. Digests therefore have 128 bits and depend on a secret, so that no producer can choose such keys.
  */
 export class OffsetMap {
   /** The map has the keys of all records up to this offset; -1 while it is empty. */

@@ -251,8 +251,8 @@ export class LogSearch {
   }
 
   /**
-   * Reads batches from `start` on. The index rules out those before `rise`, so a long stretch of them is skipped, unless
-   * it begins with batches whose timestamps an earlier release has left out of the index.
+   * Reads batches from `start` on. The index rules out those before `rise`, so a long stretch of them is skipped,
+   * unless it begins with batches whose timestamps an earlier release has left out of the index.
    */
   private scan(segmentQuery: SegmentQuery, start: IndexedPosition, rise: IndexedPosition): void {
     const { segment, query, done } = segmentQuery

@@ -193,7 +193,7 @@ export class SegmentStore implements BufferedLog {
   /** Replaces sealed segments by their compacted one, which `rename` gives the name of the first. Throws `IoError`. */
   replace(sources: readonly Segment[], fresh: Segment, rename: () => void): void {
     const at = this.#segments.indexOf(sources[0] as Segment)
-    // The files are removed without a delay, or a pass would need space for the whole log. Reads in progress start again.
+    // The files are removed at once, or a pass would need space for the whole log. Reads in progress start again.
     for (const source of sources) this.#log.deps.remover.discard(this.detach(this.#segments.indexOf(source)).paths)
     rename()
     this.#segments.splice(at, 0, fresh)

@@ -12,8 +12,8 @@ const MAX_CHUNK_BYTES = 1024 * 1024
 
 /**
  * Decompresses a records section synchronously, to at most `limit` bytes. Throws {@link InvalidBatch} with code 10 if the result would be
- * larger, and with code 87 if the bytes are invalid. With `none` it returns the bytes themselves. Of several LZ4 frames it reads
- * only the first.
+ * larger, and with code 87 if the bytes are invalid. With `none` it returns the bytes themselves. Of several LZ4
+ * frames it reads only the first.
  */
 export function inflate(codec: Codec, bytes: Uint8Array, limit: number): Uint8Array {
   switch (codec) {
