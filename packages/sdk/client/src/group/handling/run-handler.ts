@@ -13,6 +13,7 @@ import { HANDLED } from '../../telemetry/telemetry.ts'
 import { DeadLetterWriter } from './dead-letters.ts'
 import type { DelayedRetries } from './delayed-retries.ts'
 import { type HandlerContext, type RecordHandler, RETRY_DEFAULTS, type RunOptions } from './options.ts'
+import { RecordBackups } from './record-backups.ts'
 
 /** What a run shares with its consumer. */
 export interface RunDeps<K, V> {
@@ -40,12 +41,11 @@ export async function runHandler<K, V>(
   handler: RecordHandler<K, V>,
 ): Promise<void> {
   const { cluster, group, fetchLoop, retries, signal } = deps
-  const { world } = cluster
-  const { counts } = cluster.options.telemetry
+  const { world, telemetry } = cluster.options
   const { attempts, delayMs: backoffMs, maxDelayMs: backoffMaxMs } = withDefaults(RETRY_DEFAULTS, retry)
   const deadLetters = topic === undefined ? null : new DeadLetterWriter({ cluster, group, topic, signal })
   const observed = observedHandler(deps, handler)
-  const needsOriginal = attempts > 1 || retries !== null || deadLetters !== null
+  const backups = attempts > 1 || retries !== null || deadLetters !== null ? new RecordBackups() : null
   let running = 0
 
   /** Resolves with the time of the next attempt, or with null when that is scheduled or the record is a dead letter. Rejects otherwise. */
@@ -59,7 +59,7 @@ export async function runHandler<K, V>(
     const isUndecodable = error instanceof DecodingError && error.record === given
     if (isUndecodable && deadLetters === null && cursor.queue.entries.oldest !== entry)
       return world.now() + backoff({ world, ...AWAIT_EARLIER }, entry.failures)
-    counts.handlerErrors++
+    telemetry.counts.handlerErrors++
     // A missing permission is not the record's fault, and would fail every other record, too.
     if (!cursor.owner.isHeld || isAccessError(error)) throw error
     if (retries !== null && !isFinal(error) && (await retries.scheduleOrRecreate(retried))) return null
@@ -75,17 +75,18 @@ export async function runHandler<K, V>(
     return null
   }
   const handle = async (task: Task): Promise<void> => {
-    const { cursor, entry } = task
-    const raw = entry.records[0] as ConsumedRecord
-    const retried = retries === null ? { record: raw, failures: entry.failures } : readRetried(raw)
-    const given = needsOriginal ? copyRecord(retried.record) : raw
+    const raw = task.entry.records[0] as ConsumedRecord
+    const retried = retries === null ? { record: raw, failures: task.entry.failures } : readRetried(raw)
+    const backup = backups?.save(retried.record)
+    const given = backup?.copy ?? raw
     let dueMs: number | null = null
     try {
       try {
         retries?.checkOrigin(retried)
-        await observed(given, raw, { attempt: retried.failures + 1, signal: cursor.owner.signal })
-        counts.recordsHandled++
+        await observed(given, raw, { attempt: retried.failures + 1, signal: task.cursor.owner.signal })
+        telemetry.counts.recordsHandled++
       } catch (error) {
+        if (backup !== undefined) backups?.restore(backup)
         dueMs = await afterFailure(task, retried, { error, given })
       }
       if (dueMs === null) fetchLoop.markHandled(task)
@@ -93,6 +94,7 @@ export async function runHandler<K, V>(
     } catch (error) {
       fetchLoop.failed(task, error)
     }
+    if (backup !== undefined) backups?.release(backup)
     running--
     begin()
   }
@@ -109,17 +111,6 @@ export async function runHandler<K, V>(
   void fetchLoop.until(begin)
   await fetchLoop.until(() => fetchLoop.isStopped)
   await deps.close().finally(() => Promise.all([deadLetters?.close(), retries?.close()]))
-}
-
-/** A handler may change its record, for example by decrypting it in place. Retries and dead letters need the original. */
-function copyRecord({ topic, partition, offset, timestamp, key, value, headers }: ConsumedRecord): ConsumedRecord {
-  const ownHeaders = headers.map((header) => ({ key: header.key, value: copyBytes(header.value) }))
-  return { topic, partition, offset, timestamp, key: copyBytes(key), value: copyBytes(value), headers: ownHeaders }
-}
-
-/** The copy has the class of the original. The method `slice` of `Buffer` would return a view. */
-function copyBytes(bytes: Uint8Array | null): Uint8Array | null {
-  return bytes === null ? null : Uint8Array.prototype.slice.call(bytes)
 }
 
 /** `fetched` differs from `raw` for a delayed retry: it is the record in the retry topic. */
