@@ -144,7 +144,7 @@ export class FetchLoop {
     const { scheduler } = this
     if (this.isClosed || !this.mayContinue()) return null
     try {
-      const task = scheduler.take(scheduler.mode.order === 'loop' ? 0 : this.deps.cluster.world.now())
+      const task = scheduler.take(this.deps.cluster.world.now())
       // Records that were fetched before an error are still valid.
       if (task === null && this.fetcher.failure !== null) throw this.fetcher.failure
       if (task === null || !this.isUnconfirmed()) return task
@@ -186,6 +186,7 @@ export class FetchLoop {
 
   /** The application has finished a task. Records that were not passed are dispatched again at `dueMs`, or never. */
   end(task: Task, dueMs: number | null = null): void {
+    this.scheduler.charge(task, this.deps.cluster.world)
     this.scheduler.end(task, dueMs)
     if (task.cursor.owner.state !== 'reading') this.notify()
   }

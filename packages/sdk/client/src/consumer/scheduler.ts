@@ -2,12 +2,13 @@ import type { ConsumedRecord } from '../records/record.ts'
 import type { Cursor, OwnedPartition } from './cursor.ts'
 import type { Entry } from './entries.ts'
 import type { MemoryBudget } from './queue.ts'
-import { RoundRobin } from './round-robin.ts'
+import { Turns } from './turns.ts'
 
 /** An entry that the application is handling. */
 export interface Task {
   readonly cursor: Cursor
   readonly entry: Entry
+  readonly startedMs: number
 }
 
 /** How an application consumes its records. */
@@ -41,7 +42,7 @@ const RESERVE_AFTER_MS = 50
 const STALL_MS = 2_000
 
 /**
- * Decides what is dispatched and what is fetched. It has no clock and sends nothing.
+ * Decides what is dispatched and what is fetched. It has no timers and sends nothing.
  *
  * While less than half of `prefetchBytes` is buffered, all partitions are fetched. Above half, only those that have few
  * records are. A backlog never gets the last eighth, which is the reserve for partitions that keep up and for other
@@ -57,7 +58,7 @@ export class Scheduler {
   private readonly maxTaskBytes: number
   /** Called with each batch that is opened. Its records wait if it sets `isLoading`. */
   private readonly opened: (cursor: Cursor, records: readonly ConsumedRecord[]) => void
-  private readonly waiting = new RoundRobin()
+  private readonly waiting = new Turns()
   /** A loop over records stays with this cursor until `endTurn`, which is faster than a change after each record. */
   private current: Cursor | null = null
   /** A single record above the limit must not hold up the other partitions. */
@@ -123,6 +124,11 @@ export class Scheduler {
     if (entry.key === null) return
     owner.runningKeys.delete(entry.key)
     if (entry.isDone) owner.cursor.queue.releaseKey(entry.key)
+  }
+
+  /** Counts the duration of a task against its topic. The clock is read only if another topic has records. */
+  charge({ cursor, startedMs }: Task, clock: { now(): number }): void {
+    if (this.waiting.isContended) this.waiting.charge(cursor, clock.now() - startedMs)
   }
 
   /** Whether a partition that is being revoked has no more work. */
@@ -223,7 +229,7 @@ export class Scheduler {
     owner.firstUncommitted ??= queue.position
     if (entry.key !== null) owner.runningKeys.add(entry.key)
     if (this.mode.records === 1 && entry.bytes > this.largestRecord) this.largestRecord = entry.bytes
-    return { cursor, entry }
+    return { cursor, entry, startedMs: nowMs }
   }
 
   /** Forms the batches of every mode: adds all buffered records of a cursor to its newest entry, up to the limits. */

@@ -108,15 +108,19 @@ describe.each(['loop', 'partition'] as const)('a live topic beside a backlog, in
     expect(scheduler.plan(all, all).cursors.map(({ topic }) => topic)).toEqual([live.topic])
   })
 
-  it('gets every second turn', () => {
+  it.each([
+    [10, 5],
+    [1, 9],
+  ])('gets half of the time: at %i ms against 10 ms, %i of ten turns', (liveMs, turns) => {
     const { scheduler, live } = backlog()
     fill(scheduler, live, 1)
     for (let turn = 0; turn < 10; turn++) {
       const task = scheduler.take(0) as Task
       task.cursor.queue.done(task.entry)
       scheduler.end(task, null)
+      scheduler.charge(task, { now: () => (task.cursor === live ? liveMs : 10) })
       scheduler.endTurn()
     }
-    expect(live.queue.handled).toBe(5)
+    expect(live.queue.handled).toBe(turns)
   })
 })

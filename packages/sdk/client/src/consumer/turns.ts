@@ -1,0 +1,75 @@
+import type { Cursor } from './cursor.ts'
+
+/** After a very long call, a topic waits for at most this much handler time of each other topic. */
+const MAX_LEAD_MS = 1_000
+
+interface Topic {
+  /** Its cursors that have records, in round-robin order. */
+  readonly cursors: Set<Cursor>
+  /** The handler time that it has used. */
+  usedMs: number
+}
+
+/**
+ * Decides whose records are dispatched next. Topics share the handlers' time equally (start-time fair queuing), so that
+ * neither the many partitions nor the slow records of a backlog crowd out another topic. The partitions of a topic take
+ * turns.
+ */
+export class Turns {
+  private readonly byName = new Map<string, Topic>()
+  /** The topics in ascending order of `usedMs`. */
+  private readonly order: Topic[] = []
+  /** The used time of the topic that was served last. One that was idle or blocked continues from here. */
+  private servedMs = 0
+
+  get cursors(): Cursor[] {
+    return this.order.flatMap(({ cursors }) => [...cursors])
+  }
+
+  /** Whether several topics have records, so that their time has to be measured. */
+  get isContended(): boolean {
+    return this.order.length > 1
+  }
+
+  add(cursor: Cursor): void {
+    const known = this.byName.get(cursor.topic)
+    if (known !== undefined) return void known.cursors.add(cursor)
+    const topic = { cursors: new Set([cursor]), usedMs: this.servedMs }
+    this.byName.set(cursor.topic, topic)
+    this.insert(topic)
+  }
+
+  /** Offers the cursors to `begin` in turn, and returns its first result that is not null. */
+  next<T>(begin: (cursor: Cursor) => T | null): T | null {
+    for (let at = 0; at < this.order.length; at++) {
+      const { cursors, usedMs } = this.order[at] as Topic
+      for (const cursor of cursors) {
+        const result = begin(cursor)
+        if (result !== null) {
+          if (cursors.size > 1 && cursors.delete(cursor)) cursors.add(cursor)
+          this.servedMs = Math.max(this.servedMs, usedMs)
+          if (this.isContended) this.charge(cursor, 0)
+          return result
+        }
+        if (cursor.queue.isEmpty) cursors.delete(cursor)
+        if (cursors.size > 0) continue
+        this.byName.delete(cursor.topic)
+        this.order.splice(at--, 1)
+      }
+    }
+    return null
+  }
+
+  /** Adds handler time to the topic of a cursor, and moves it behind all that have used no more. */
+  charge(cursor: Cursor, durationMs: number): void {
+    const topic = this.byName.get(cursor.topic)
+    if (topic === undefined) return
+    topic.usedMs = Math.min(Math.max(topic.usedMs, this.servedMs) + durationMs, this.servedMs + MAX_LEAD_MS)
+    this.order.splice(this.order.indexOf(topic), 1)
+    this.insert(topic)
+  }
+
+  private insert(topic: Topic): void {
+    this.order.splice(this.order.findLastIndex(({ usedMs }) => usedMs <= topic.usedMs) + 1, 0, topic)
+  }
+}
