@@ -32,6 +32,8 @@ export interface PendingRecord {
 export interface RecordHandle {
   /** Null while the record waits to be added to a batch. */
   batch: ProducerBatch | null
+  /** The topic of `batch`. The application may have changed that of its record. */
+  topic: string
   /** Whether its result was reported before it joined a batch. */
   ended: boolean
 }

@@ -105,10 +105,10 @@ export class ProducerIntake {
 
   /** Fails a record unless it may have been written: then its result follows. */
   withdraw(accepted: PendingRecord, error: Error): void {
-    const { track, record, waiter, index } = accepted
+    const { track, waiter, index } = accepted
     if (track === null || track.ended) return
     if (track.batch === null) this.refuse(accepted, error)
-    else this.deps.sender.withdraw(record.topic, track.batch, { waiter, index, error })
+    else this.deps.sender.withdraw(track.topic, track.batch, { waiter, index, error })
   }
 
   /** Fails all waiting records. */

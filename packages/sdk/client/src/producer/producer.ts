@@ -336,7 +336,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     const sent = start((record, waiter, index) => {
       if (signal.aborted)
         return waiter.failed(index, sendError(new AbortError('the record was not sent', signal), false))
-      const accepted = this.accept(record, waiter, index, { track: { batch: null, ended: false }, delivery })
+      const accepted = this.accept(record, waiter, index, { track: { batch: null, topic: '', ended: false }, delivery })
       if (accepted !== null) all.push(accepted)
     })
     this.abortable.follow(signal, all, sent)

@@ -109,7 +109,7 @@ export class ProducerSender {
     const isNew = batch.count === 0
     if (isNew) this.hooks.flushes.begin(batch.epoch)
     this.buffered += batch.add(record.record, record.record.timestamp ?? record.date, record)
-    if (record.track !== null) record.track.batch = batch
+    if (record.track !== null) Object.assign(record.track, { batch, topic })
     if (isNew && !queue.busy) this.active.add(queue)
     if (this.isFull) this.schedule()
     if (queue.busy) {

@@ -75,3 +75,13 @@ it.each([
   await expect(model.time.within(21_000, producer.send(record))).rejects.toMatchObject({ maybeWritten: false })
   expect(model.time.nowMs).toBeGreaterThan(18_000)
 })
+
+it('a signal withdraws a record whose object was reused for another topic', async () => {
+  const model = new ShareModel()
+  const [record, aborting] = [{ ...RECORD }, new AbortController()]
+  const sent = model.client().producer({ lingerMs: 5_000 }).send(record, { signal: aborting.signal })
+  record.topic = 'other'
+  await model.pass(1_000)
+  aborting.abort()
+  await expect(model.time.within(10_000, sent)).rejects.toMatchObject({ name: 'AbortError' })
+})
