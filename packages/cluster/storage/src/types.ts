@@ -176,6 +176,13 @@ export interface PartitionLog extends CompactedLog {
   /** Sets the receiver of the log's events. A log that `open` found has none before. */
   attach(events: LogEvents): void
   /**
+   * Returns how many bytes a writer should append now, if it has batches of `totalBytes` and the first one has
+   * `firstBytes`. The result is at least `firstBytes`, or 0 if the disk does not keep up with this log. After 0,
+   * `LogDirectoryOptions.caughtUp` is called when it is worth asking again. `append` accepts more, at the cost of
+   * memory and of the latency of other logs.
+   */
+  admit(firstBytes: number, totalBytes: number): number
+  /**
    * Appends batches whose base offsets and leader epochs are set and continue the log. Begins a new segment if necessary. The first batch
    * of an empty log may begin below the log start, if it contains it. Either appends all batches, or throws `IoError` and leaves the log
    * unchanged. `nowMs` is wall time. In `fsync` mode the batches may be only in memory until they are durable. With `writeThrough` they are in
@@ -332,7 +339,8 @@ export interface LogDirectory {
   /** The disk for other files in this directory. Its calls affect `stalled`, and fail when `open` or `close` times out. */
   readonly disk: Disk
   /**
-   * The disk cannot keep up, and too many appends wait in memory for the journal. More are accepted, but a leader should apply backpressure.
+   * The disk cannot keep up: too many appends wait in memory for the journal, or a sync of appends takes very long.
+   * More are accepted, but a writer that does not use `PartitionLog.admit` should wait.
    */
   readonly overloaded: boolean
 }
@@ -363,7 +371,7 @@ export interface LogDirectoryOptions {
   readonly stallTimeoutMs?: number
   /** Called when `full` or `stalled` has changed. */
   readonly availabilityChanged?: () => void
-  /** Called when `overloaded` is no longer true, and when a log is no longer `truncating`. */
+  /** Called when a log may `admit` appends again, or is no longer `truncating`. */
   readonly caughtUp?: () => void
   /** Memory for copies of recent appends, from which the tail is read. 32 MiB unless given. */
   readonly tailCacheBytes?: number

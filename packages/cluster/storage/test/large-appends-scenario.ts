@@ -7,6 +7,7 @@ export function largeAppendsFor(seed: number): Disposable {
   return overrideLimits({
     largeAppendBytes: [1, 700, 1200, 1200, 2000][seed % 5]!,
     largeAppendCheckpointBytes: seed % 7 === 0 ? 4096 : 1 << 28,
+    ioWindowBytes: seed % 3 === 0 ? 1 << 20 : 4096,
     journalGroupEntries: seed % 4 === 0 ? 2 : 1024,
   })
 }

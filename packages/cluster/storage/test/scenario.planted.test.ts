@@ -127,7 +127,15 @@ const BUGS: Readonly<Record<string, () => void>> = {
 
 const LARGE_APPEND_BUGS: Readonly<Record<string, () => void>> = {
   'a large append that is not synced': () =>
-    plant(AppendSync, 'run', () => (_bytes: number, done: (isSynced: boolean) => void) => done(true)),
+    plant(
+      AppendSync,
+      'run',
+      () =>
+        function (this: AppendSync, _bytes: number, done: (isSynced: boolean) => void) {
+          this['log'].deps.world.timers.after(0, () => done(true))
+          return true
+        },
+    ),
   'a large append that is synced before it is written': () =>
     plant(
       AppendSync,
@@ -135,7 +143,7 @@ const LARGE_APPEND_BUGS: Readonly<Record<string, () => void>> = {
       (right) =>
         function (this: AppendSync, ...args: never[]) {
           using _ = vi.spyOn(this['log'].store, 'writeBuffered').mockReturnValue()
-          right.apply(this as never, args)
+          return right.apply(this as never, args)
         },
     ),
   'a sync that counts for later appends': () =>
@@ -143,8 +151,8 @@ const LARGE_APPEND_BUGS: Readonly<Record<string, () => void>> = {
       Journal,
       'dropBatches',
       (right) =>
-        function (this: Journal, synced: never) {
-          return right.call(this as never, synced, this['pending'].length as never)
+        function (this: Journal, log: never) {
+          return right.call(this as never, log, Infinity as never)
         },
     ),
   'a large append after a segment or a name that is not on disk': () => plantValue(LogSync, 'isSyncedExceptTail', true),

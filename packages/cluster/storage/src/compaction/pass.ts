@@ -96,10 +96,18 @@ export class CompactionPass {
   }
 
   private visit(segment: Segment, visitor: BatchVisitor, alive: () => boolean, done: Done<void>): void {
-    const { world } = this.plan.log.deps
+    const { world, disks } = this.plan.log.deps
     if (segment.removed) return done(cancelledError(segment.logPath))
     visitBatches(
-      { world, throttler: this.throttler, path: segment.logPath, size: segment.size, visitor, alive },
+      {
+        world,
+        disk: disks.compaction,
+        throttler: this.throttler,
+        path: segment.logPath,
+        size: segment.size,
+        visitor,
+        alive,
+      },
       (error) =>
         // The segment was removed, and its name may belong to another file now.
         done(error !== null && segment.removed ? cancelledError(segment.logPath) : error),
@@ -138,7 +146,7 @@ export class CompactionPass {
   private write(sources: readonly Segment[], done: Done<void>): void {
     const { log } = this.plan
     if (!this.sourcesExist(sources)) return this.rewrite(sources, done)
-    log.deps.world.disk.open((sources[0] as Segment).path + CLEANED_SUFFIX, 'create', (error, file) => {
+    log.deps.disks.compaction.open((sources[0] as Segment).path + CLEANED_SUFFIX, 'create', (error, file) => {
       if (error !== null) return done(error)
       const rewriting = this.createRewrite(sources, (bytes) => this.append(file, bytes))
       const mark = (ended: Done<void>): void =>

@@ -1,4 +1,4 @@
-import { type DirEntry, type Done, type File, IoError, replaceSmallFile, type Steps } from '@millrace/base'
+import { type DirEntry, type Disk, type Done, type File, IoError, replaceSmallFile, type Steps } from '@millrace/base'
 import {
   EARLIER_PRODUCERS,
   FUTURE_REPLICAS,
@@ -9,6 +9,7 @@ import {
   parseSnapshotName,
 } from '../disk/file-names.ts'
 import { tryIo, eachLimited, inOrder, type Step } from '../disk/flow.ts'
+import { scheduled } from '../disk/scheduled-file.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
 import type { Segment } from '../segment/segment.ts'
 import type { CopyOptions, LogCopy, PartitionLog } from '../types.ts'
@@ -18,8 +19,6 @@ import { NO_LOG } from './log-creation.ts'
 import type { CopiedLog } from './log-installation.ts'
 import type { PartitionDirs, PartitionDirDeps } from './partition-dirs.ts'
 
-/** A long file is synced in parts, so that the journal of the target never waits behind much data. */
-const SYNC_BYTES = 16 << 20
 const TRUNCATION_POLL_US = 10_000
 
 /** A file of the source, or the part of it that the copy has. */
@@ -226,7 +225,7 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
       this.copied.set(name, copy)
       const end = records === null ? from.size : wanted.size
       withOpenFile(
-        (opened) => target.world.disk.open(`${this.dir}/${name}`, 'append', opened),
+        (opened) => this.diskOf(target).open(`${this.dir}/${name}`, 'append', opened),
         (to, written) => this.transfer({ from, to, copy, end, records }, written),
         ended,
       )
@@ -234,13 +233,17 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
     const path = records?.logPath ?? `${source.dir}/${name}`
     const steps: readonly Step[] = [
       (ended) => (copy === old ? ended(null) : this.remove(name, ended)),
-      (ended) => withOpenFile((opened) => source.deps.world.disk.open(path, 'read', opened), append, ended),
+      (ended) => withOpenFile((opened) => this.diskOf(source.deps).open(path, 'read', opened), append, ended),
     ]
     this.guard((ended) => inOrder(steps, ended))((error) => {
       // The next pass sees what has replaced the file.
       const mayBeGone = records === null || records.removed || records.logPath !== path
       done(error?.code === 'ENOENT' && error.path === path && mayBeGone ? null : error)
     })
+  }
+
+  private diskOf({ disks }: Pick<PartitionDirDeps, 'disks'>): Disk {
+    return this.isFinishing ? disks.handover : disks.moves
   }
 
   /** Appends to `to` until it has `end` bytes, and syncs it. */
@@ -263,7 +266,8 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
           if (rejected !== null) return ended(rejected)
           copy.size += bytes.length
           this.target.space.wrote(bytes.length)
-          if (copy.size % SYNC_BYTES < bytes.length) this.sync(to, ended)
+          // A long file is synced in parts, so that the journal of the target never waits behind much data.
+          if (scheduled(to).syncs.isDue('copy')) this.sync(to, ended)
           else ended(null)
         })
     this.options.acquire(end - copy.size, (maxBytes) => this.guard(copyChunk(maxBytes))(next))

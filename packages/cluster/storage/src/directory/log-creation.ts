@@ -100,7 +100,7 @@ class LogCreation {
     this.segment = segment
     segment.activate()
     const makeSegment = (): void => {
-      files.add(segment, world.disk.openBlocking(segment.logPath, 'create'))
+      files.create(segment)
       segment.index.flush(world.disk)
     }
     const syncDir: Step = (ended) => world.disk.syncDir(dir, ended)

@@ -23,15 +23,16 @@ import type {
 } from '../types.ts'
 import { BackgroundWork } from '../disk/background-work.ts'
 import { DiskSpace } from '../disk/disk-space.ts'
-import { journalFileName, PARTITION_METADATA } from '../disk/file-names.ts'
+import { journalFileName } from '../disk/file-names.ts'
 import { FileRemover } from '../disk/file-remover.ts'
 import { inOrder, type Step } from '../disk/flow.ts'
 import { reportForeign } from '../disk/foreign-files.ts'
 import { OpenFiles } from '../disk/open-files.ts'
 import { ShortageReporter } from '../disk/shortages.ts'
-import { DiskWatchdog } from '../disk/disk-watchdog.ts'
+import { DiskStalled, DiskWatchdog } from '../disk/disk-watchdog.ts'
 import { SyncScheduler } from '../disk/sync-scheduler.ts'
-import { DiskStalled, WatchedDisk } from '../disk/watched-disk.ts'
+import { type DiskViews, diskViews } from '../disk/disk-views.ts'
+import { IoScheduler } from '../disk/io-scheduler.ts'
 import { IndexCache } from '../segment/index-cache.ts'
 import { TailCache } from '../segment/tail-cache.ts'
 import { JOURNAL_FILE_BYTES, replaceJournalId, retireJournal } from '../journal/files.ts'
@@ -50,6 +51,8 @@ import { SettledLogs } from './settled-logs.ts'
 
 /** How long startup waits for file descriptors or memory. Then it fails, so that a node with too low limits does not hang. */
 const OPENING_TIMEOUT_US = 30_000_000
+/** Compaction gets one unit of debt for each such period that a log has waited for it. */
+const COMPACTION_DEBT_MS = 60_000
 
 /**
  * Opens a log directory on the world's disk. Call `open` first, and wait for it before any other call. The caller makes sure that no other
@@ -64,7 +67,9 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   readonly directoryId: Uuid
   readonly world: World
   readonly disk: Disk
-  private readonly watchdog: DiskWatchdog | null
+  private readonly watchdog: DiskWatchdog
+  readonly io: IoScheduler
+  readonly disks: DiskViews
   readonly flushMode: FlushMode
   readonly files: OpenFiles
   readonly indexes: IndexCache
@@ -89,15 +94,15 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   readonly compactor: Compactor
 
   constructor(base: World, options: LogDirectoryOptions) {
-    const { path, stallTimeoutMs: timeoutMs } = options
+    const { path, flushMode, backgroundFlushMs, stallTimeoutMs: timeoutMs = Infinity } = options
     const events = {
       changed: () => options.availabilityChanged?.(),
       timedOut: (error: IoError) => this.onStallTimeout(error),
     }
-    this.watchdog = timeoutMs === undefined ? null : new DiskWatchdog({ world: base, path, timeoutMs, ...events })
-    // The creation of a log waits for the sync of its topic id.
-    const isSyncAwaited = (file: string): boolean => this.flushMode === 'pagecache' || file.includes(PARTITION_METADATA)
-    this.disk = this.watchdog === null ? base.disk : new WatchedDisk(base.disk, this.watchdog, isSyncAwaited)
+    this.watchdog = new DiskWatchdog({ world: base, path, timeoutMs, ...events })
+    this.io = new IoScheduler(base, this.watchdog)
+    this.disks = diskViews(base.disk, this.io, { flushMode, failed: (error) => this.fail(error) })
+    this.disk = this.disks.general
     const world = Object.create(base, { disk: { value: this.disk } }) as World
     this.world = world
     this.background = new BackgroundWork(world)
@@ -105,7 +110,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     this.path = options.path
     this.directoryId = options.directoryId
     this.flushMode = options.flushMode
-    this.files = new OpenFiles(world.disk, options.maxOpenFiles ?? LIMITS.openFiles, () =>
+    this.files = new OpenFiles(this.disks.segments, options.maxOpenFiles ?? LIMITS.openFiles, () =>
       this.scheduler.syncSoon(null),
     )
     this.indexes = new IndexCache(world.disk, options.indexCacheBytes ?? LIMITS.indexCacheBytes)
@@ -118,7 +123,6 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     this.checkpoints = new DirectoryCheckpoints(world, options.path, () => this.dirs.logs())
     this.dirs = new PartitionDirs(this)
     this.compactor = new Compactor(this, () => this.dirs.logs())
-    const { flushMode, backgroundFlushMs } = options
     this.scheduler = new SyncScheduler({
       timers: world.timers,
       failed: (error) => this.fail(error),
@@ -141,11 +145,11 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   }
 
   get stalled(): boolean {
-    return this.watchdog?.stalled ?? false
+    return this.watchdog.stalled
   }
 
   get overloaded(): boolean {
-    return this.failed === null && (this.journal?.backlog.isTooLarge ?? false)
+    return this.failed === null && (this.journal?.backlog.isTooLarge === true || this.io.isBehind)
   }
 
   get usableBytes(): number {
@@ -191,21 +195,23 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     const { world, path, tails, space, options } = this
     return new Journal({
       world,
+      io: this.io,
+      disk: this.disks.journal,
       path,
       tails,
       space,
       isResourceExhausted: (error) => this.isResourceExhausted(error),
-      caughtUp: () => this.caughtUp(),
+      caughtUp: this.caughtUp,
       fileBytes: options.journalFileBytes ?? JOURNAL_FILE_BYTES,
       failed: (error) => this.fail(error),
       groupEnded: () => options.roundEnded?.(),
-      checkpoint: (done, covered) => {
+      checkpoint: (done, covered, schedule) => {
         const steps: readonly Step[] = [
-          (ended) => this.whenResponsive(() => ended(this.failed)),
+          (ended) => this.watchdog.whenResponsive(() => ended(this.failed)),
           // Write everything to the segments first: the checkpoint allows the journal to drop its copy.
           (ended) => ended(this.writeBuffer?.writeBuffered() ?? null),
           (ended) => this.dirs.awaitCreations(ended),
-          (ended) => this.syncRemaining(ended),
+          (ended) => this.syncRemaining(ended, schedule),
           (ended) => this.checkpoint(ended),
           (ended) => this.writeSettled(ended, covered),
         ]
@@ -219,7 +225,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
    * a later one of the same log is not in the journal, or a disk is full. Such a truncation also takes segments out of a running sync, and a crash
    * restores them. So everything is synced again then.
    */
-  private syncRemaining(done: Done<void>): void {
+  private syncRemaining(done: Done<void>, schedule?: () => number): void {
     const again = (): void => {
       if (this.isTruncating && this.failed === null) this.world.timers.after(TRUNCATION_POLL_US, again)
       else this.syncRemaining(done)
@@ -227,7 +233,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     this.scheduler.sync((error) => {
       if (error === null && this.isTruncating) again()
       else done(error)
-    })
+    }, schedule)
   }
 
   /** `covered` is the first group of the journal that the last checkpoint does not cover. */
@@ -242,7 +248,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     return new WriteBuffer(world, {
       bytesPerLog: options.delayedBytes ?? LIMITS.delayedBytesPerLog,
       tails: this.tails,
-      whenResponsive: (work) => this.whenResponsive(work),
+      whenResponsive: (work) => this.watchdog.whenResponsive(work),
       failed: (error) => this.fail(error),
       isResourceExhausted: (error) => this.isResourceExhausted(error),
     })
@@ -281,6 +287,8 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   }
 
   compact(settings: CompactionSettings): void {
+    const nowMs = this.world.clock.wallMs()
+    this.io.shares.setDebt('compaction', (nowMs - (this.compaction.waitingSinceMs ?? nowMs)) / COMPACTION_DEBT_MS)
     this.compactor.run(settings)
   }
 
@@ -320,9 +328,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     this.options.availabilityChanged?.()
   }
 
-  caughtUp(): void {
-    this.options.caughtUp?.()
-  }
+  readonly caughtUp = (): void => this.options.caughtUp?.()
 
   lowerCheckpoint(done: (error: IoError | null) => void): void {
     // While the directory is being opened not all logs are known; startup writes the checkpoints when it completes.
@@ -340,15 +346,10 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     this.caughtUp()
   }
 
-  private whenResponsive(work: () => void): void {
-    if (this.watchdog === null) work()
-    else this.watchdog.whenResponsive(work)
-  }
-
   /** Startup and shutdown time out on a stalled disk. A directory in use keeps waiting, because the disk may recover. */
   private onStallTimeout(error: IoError): void {
     if (this.opened && !this.closing) return
-    this.watchdog?.abandon(error)
+    this.watchdog.abandon(error)
     this.fail(error)
   }
 
@@ -365,7 +366,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   private finish(error: IoError | null, done: Done<void>): void {
     for (const log of this.dirs.logs()) log.release()
     this.stopBackgroundWork(error ?? new IoError('ECLOSED', this.path, 'the log directory is closed'))
-    this.watchdog?.end()
+    this.io.end()
     done(error)
   }
 

@@ -314,7 +314,7 @@ class LogLoader {
   private openEmpty(offset: number, quarantined: string | null): void {
     const { world, files } = this.request
     const segment = Segment.empty(this.dir, offset, world.clock.wallMs())
-    world.disk.open(`${this.dir}/${segmentFileName(segment.baseOffset, 'log')}`, 'append', (error, file) => {
+    files.disk.open(`${this.dir}/${segmentFileName(segment.baseOffset, 'log')}`, 'append', (error, file) => {
       if (error !== null) return this.fail(error)
       segment.activate()
       files.add(segment, file)

@@ -1,25 +1,32 @@
 import { type Done, IoError, type Timer, type World } from '@millrace/base'
 
 const TICKS_PER_TIMEOUT = 18
-/** The max calls in flight per directory, by kind. On a hung disk each of them blocks a thread. */
-const MAX_IN_FLIGHT = { urgent: Number.POSITIVE_INFINITY, awaited: 6, closing: 6, background: 3 }
 /** Background calls may take this many timeouts while the disk completes other calls. */
 const BACKGROUND_TIMEOUTS = 10
-/** A sync may take one more timeout for each this many bytes that it has to write. */
+/** A call may take one more timeout for each this many bytes that it transfers. */
 const BYTES_PER_TIMEOUT = 32 * 1024 * 1024
 /** Startup and shutdown abandon a directory that has stalled for one more timeout, and at least for this long. */
 const MIN_STALL_TIMEOUT_US = 8_000_000
 
+/**
+ * A synchronous call was not made, because it would block the event loop. Like any shortage it has changed nothing,
+ * and can be retried.
+ */
+export class DiskStalled extends IoError {
+  constructor(path: string) {
+    super('EAGAIN', path, 'the disk is stalled')
+  }
+}
+
 /** A call to the disk. */
 export interface DiskCall<T> {
-  /**
-   * Clients wait for `awaited` calls. `urgent` ones are never queued, so their callers must limit them. Files are closed without waiting for
-   * the result, so on a slow disk `closing` calls pile up, and must not hold up the others.
-   */
-  readonly kind: keyof typeof MAX_IN_FLIGHT
   readonly path: string
-  /** The bytes that a sync has to write. */
-  readonly bytes?: number
+  /** No client waits for it. */
+  readonly isBackground?: boolean
+  /** Returns the bytes that it transfers. */
+  bytes(): number
+  /** A sync may also have to write this much that another process has left in the page cache. */
+  readonly extraBytes?: number
   /** A call that consists of many small ones reports each of them with `progressed`, and is overdue only if they stop. */
   run(done: Done<T>, progressed: () => void): void
 }
@@ -27,6 +34,7 @@ export interface DiskCall<T> {
 export interface DiskWatchdogOptions {
   readonly world: World
   readonly path: string
+  /** With Infinity the disk never stalls. */
   readonly timeoutMs: number
   /** Called in a later turn when `stalled` has changed. */
   readonly changed: () => void
@@ -36,39 +44,40 @@ export interface DiskWatchdogOptions {
 
 interface PendingCall {
   readonly call: DiskCall<unknown>
+  readonly timeouts: number
   done: Done<unknown>
   beganTick: number
 }
 
 /**
- * Runs the calls to the disk of one directory, limits how many are in flight, and notices when they hang. The disk is stalled while a call is
- * overdue. If only background calls are in flight and none completes, a probe shows whether the disk still responds.
+ * Notices when the calls to the disk of one directory hang. The disk is stalled while a call is overdue. If only
+ * background calls are in flight and none completes, a probe shows whether the disk still responds.
  *
  * Time is counted in ticks. A late tick, after a process pause, counts once.
  */
 export class DiskWatchdog {
   stalled = false
   /** Why all calls fail; null until `abandon`. */
-  abandoned: IoError | null = null
+  private abandoned: IoError | null = null
   private readonly options: DiskWatchdogOptions
   private readonly tickUs: number
   private readonly running = new Set<PendingCall>()
-  private readonly counts = { urgent: 0, awaited: 0, closing: 0, background: 0 }
-  private readonly queues = {
-    urgent: new Set<PendingCall>(),
-    awaited: new Set<PendingCall>(),
-    closing: new Set<PendingCall>(),
-    background: new Set<PendingCall>(),
-  }
   private timer: Timer | null = null
   private ticks = 0
   private respondedTick = 0
   private stalledTick = 0
-  private ended = false
+  private ended: boolean
 
   constructor(options: DiskWatchdogOptions) {
     this.options = options
     this.tickUs = Math.ceil((options.timeoutMs * 1000) / TICKS_PER_TIMEOUT)
+    this.ended = options.timeoutMs === Infinity
+  }
+
+  /** Call this before a synchronous call. Throws `IoError` if that would block the event loop. */
+  checkResponsive(path: string): void {
+    if (this.abandoned !== null) throw this.abandoned
+    if (this.stalled) throw new DiskStalled(path)
   }
 
   /**
@@ -77,7 +86,7 @@ export class DiskWatchdog {
    */
   whenResponsive(work: () => void): void {
     const isSlow = ({ call, beganTick }: PendingCall): boolean =>
-      call.kind !== 'background' && this.ticks - beganTick > 1
+      call.isBackground !== true && this.ticks - beganTick > 1
     const slow = [...this.running].find(isSlow)
     if (slow === undefined) return work()
     const { done } = slow
@@ -88,20 +97,19 @@ export class DiskWatchdog {
   }
 
   run<T>(call: DiskCall<T>, done: Done<T>): void {
-    const pending = { call, done: done as Done<unknown>, beganTick: 0 }
-    if (this.abandoned !== null) this.reject(pending)
-    else if (this.counts[call.kind] < MAX_IN_FLIGHT[call.kind]) this.begin(pending)
-    else this.queues[call.kind].add(pending)
+    const bytes = call.bytes() + (call.extraBytes ?? 0)
+    const timeouts = (call.isBackground === true ? BACKGROUND_TIMEOUTS : 1) + bytes / BYTES_PER_TIMEOUT
+    const pending = { call, timeouts, done: done as Done<unknown>, beganTick: this.ticks }
+    if (this.abandoned === null) this.begin(pending)
+    else this.reject(pending)
   }
 
   /** Fails all calls, including those in flight. Their callers abort, and do not resume if the disk responds later. */
   abandon(error: IoError): void {
     this.abandoned = error
     this.end()
-    for (const calls of [this.running, ...Object.values(this.queues)]) {
-      for (const pending of calls) this.reject(pending)
-      calls.clear()
-    }
+    for (const pending of this.running) this.reject(pending)
+    this.running.clear()
   }
 
   /** Stops watching. Calls still run. */
@@ -115,17 +123,11 @@ export class DiskWatchdog {
   }
 
   private begin(pending: PendingCall): void {
-    const { kind } = pending.call
-    pending.beganTick = this.ticks
     this.running.add(pending)
-    this.counts[kind]++
     this.scheduleTick()
     const ended: Done<unknown> = (error, value) => {
       if (!this.running.delete(pending)) return
-      this.counts[kind]--
       this.respondedTick = this.ticks
-      const [next] = this.queues[kind]
-      if (next !== undefined && this.queues[kind].delete(next)) this.begin(next)
       if (this.stalled && this.overdue() === null) this.clearStall()
       pending.done(error, value)
     }
@@ -142,8 +144,8 @@ export class DiskWatchdog {
     this.ticks++
     this.scheduleTick()
     const { world, path, timeoutMs, timedOut } = this.options
-    if (this.counts.background === this.running.size && this.ticks - this.respondedTick > 1)
-      this.run({ kind: 'urgent', path, run: (done) => world.disk.volume(path, done) }, () => undefined)
+    if (this.ticks - this.respondedTick > 1 && [...this.running].every(({ call }) => call.isBackground === true))
+      this.run({ path, bytes: () => 0, run: (done) => world.disk.volume(path, done) }, () => undefined)
     const overdue = this.overdue()
     if (overdue === null) return
     if (!this.stalled) this.stall(overdue)
@@ -152,10 +154,8 @@ export class DiskWatchdog {
   }
 
   private overdue(): DiskCall<unknown> | null {
-    for (const { call, beganTick } of this.running) {
-      const timeouts = (call.kind === 'background' ? BACKGROUND_TIMEOUTS : 1) + (call.bytes ?? 0) / BYTES_PER_TIMEOUT
+    for (const { call, timeouts, beganTick } of this.running)
       if (this.ticks - beganTick > Math.round(timeouts * TICKS_PER_TIMEOUT)) return call
-    }
     return null
   }
 

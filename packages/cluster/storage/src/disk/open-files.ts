@@ -22,7 +22,7 @@ const MAX_REVISITED = 64
 
 /** Limits the number of open log files, and closes the least recently used ones. */
 export class OpenFiles {
-  private readonly disk: Disk
+  readonly disk: Disk
   private readonly limit: number
   private readonly overLimit: () => void
   private readonly handles = new Map<FileOwner, Handle>()
@@ -49,7 +49,17 @@ export class OpenFiles {
     return this.add(owner, file)
   }
 
-  /** Adds a file that was just created. */
+  /** Returns the file if it is open, or null. */
+  peek(owner: FileOwner): File | null {
+    return this.handles.get(owner)?.file ?? null
+  }
+
+  /** Creates or empties the file. Throws `IoError`. */
+  create(owner: FileOwner): void {
+    this.add(owner, this.disk.openBlocking(owner.logPath, 'create'))
+  }
+
+  /** Adds a file that was just opened on `disk`. */
   add(owner: FileOwner, file: File): File {
     return this.insert(owner, { file, writable: owner.writable })
   }

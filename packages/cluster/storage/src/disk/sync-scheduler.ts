@@ -1,6 +1,9 @@
 import { type Done, type IoError, LIMITS, type Timer, type Timers } from '@millrace/base'
 import { eachLimited } from './flow.ts'
 
+/** A round that is ahead of its schedule checks it at this interval. */
+const PAUSE_US = 5000
+
 /** Something that is synced in rounds. */
 export interface SyncTarget {
   /** Begins a round, which covers everything that was written before this call. */
@@ -69,11 +72,15 @@ export class SyncScheduler {
     this.urgent.delete(target)
   }
 
-  /** Syncs everything that was written before this call. `done` gets an error if a sync failed. */
-  sync(done: Done<void>): void {
+  /**
+   * Syncs everything that was written before this call. `done` gets an error if a sync failed. `schedule` returns the
+   * part of the targets that should be synced by now, from 0 to 1. The round keeps to it while no other sync waits.
+   */
+  sync(done: Done<void>, schedule?: () => number): void {
     if (this.ended) return done(this.failure)
     this.waiting.push(done)
-    if (!this.running) this.begin()
+    if (!this.running)
+      this.begin(this.waiting.length === 1 && this.urgent.size === 0 && !this.syncAll ? schedule : undefined)
   }
 
   /** Repeats `sync` until nothing is dirty. */
@@ -98,7 +105,11 @@ export class SyncScheduler {
     for (const done of waiting) done(this.failure)
   }
 
-  private begin(): void {
+  private get isRequested(): boolean {
+    return this.waiting.length > 0 || this.urgent.size > 0 || this.syncAll
+  }
+
+  private begin(schedule = (): number => 1): void {
     if (this.ended) return
     const waiters = this.waiting
     this.waiting = []
@@ -114,6 +125,8 @@ export class SyncScheduler {
     this.running = true
     const begun: SyncWork[] = []
     const run = (target: SyncTarget, done: Done<void>): void => {
+      if (schedule() < begun.length / targets.size && !this.isRequested && !this.ended)
+        return void this.options.timers.after(PAUSE_US, () => run(target, done))
       const work = target.beginSync()
       begun.push(work)
       work.run(done)
@@ -128,7 +141,7 @@ export class SyncScheduler {
     for (const work of begun) work.finished()
     this.options.roundEnded()
     for (const done of waiters) done(null)
-    if (!this.running && (this.waiting.length > 0 || this.urgent.size > 0 || this.syncAll)) this.begin()
+    if (!this.running && this.isRequested) this.begin()
   }
 
   private fail(error: IoError, waiting: readonly Done<void>[]): void {

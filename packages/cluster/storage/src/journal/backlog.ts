@@ -33,6 +33,17 @@ export class JournalBacklog {
     this.timer = this.world.timers.after(LOGGED_AFTER_US, () => this.log())
   }
 
+  /**
+   * The bytes that a log may add if it has `queuedBytes` waiting. While the backlog is too large, the logs that have
+   * not caused that share a reserve.
+   */
+  room(queuedBytes: number, partitionCount: number): number {
+    if (!this.isTooLarge) return Infinity
+    const reserve = LIMITS.journalBacklogBytes / 4
+    const share = Math.min(reserve / (partitionCount + 1), LIMITS.largeAppendBytes)
+    return Math.min(share - queuedBytes, LIMITS.journalBacklogBytes + reserve - this.bytes)
+  }
+
   /** These bytes of an entry are synced in their segment, and the journal will not write them. */
   skipped(bytes: number): void {
     this.bytes -= bytes

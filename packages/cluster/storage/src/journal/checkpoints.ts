@@ -1,12 +1,15 @@
-import { type Done, type IoError, LIMITS, type Timer, type Timers } from '@millrace/base'
+import { type Done, type IoError, LIMITS, type Timer, type Timers, type World } from '@millrace/base'
 
 /** Delay before a failed checkpoint is retried. */
 const RETRY_US = 1_000_000
+/** The syncs of a checkpoint are spread over this time at most. */
+const MAX_SPREAD_US = 2_000_000
 
 export interface JournalCheckpointsOptions {
-  readonly timers: Timers
-  /** Receives the first group that the checkpoint does not cover. */
-  readonly run: (done: Done<void>, covered: number) => void
+  readonly world: Pick<World, 'clock' | 'timers'>
+  readonly fileBytes: number
+  /** Receives the first group that the checkpoint does not cover, and its schedule for `SyncScheduler.sync`. */
+  readonly run: (done: Done<void>, covered: number, schedule: () => number) => void
   /** Returns the first group that is not on disk. */
   readonly firstPending: () => number
 }
@@ -16,10 +19,15 @@ export class JournalCheckpoints {
   /** Groups with smaller numbers are not needed, once a group with this value is on disk. */
   firstNeeded = 1
   private readonly timers: Timers
+  private readonly clock: World['clock']
+  private readonly fileBytes: number
+  /** The bytes of groups since the last checkpoint began. */
+  private writtenBytes = 0
   private readonly run: JournalCheckpointsOptions['run']
   private readonly firstPending: () => number
   private timer: Timer | null = null
   private running = false
+  private hasFailed = false
   private requested = false
   private dirty = false
   /** Something changed since the timer was set. */
@@ -31,8 +39,10 @@ export class JournalCheckpoints {
   private ended: IoError | null = null
   private waiting: Done<void>[] = []
 
-  constructor({ timers, run, firstPending }: JournalCheckpointsOptions) {
-    this.timers = timers
+  constructor({ world, fileBytes, run, firstPending }: JournalCheckpointsOptions) {
+    this.timers = world.timers
+    this.clock = world.clock
+    this.fileBytes = fileBytes
     this.run = run
     this.firstPending = firstPending
   }
@@ -48,6 +58,26 @@ export class JournalCheckpoints {
   skipped(bytes: number): void {
     this.skippedBytes += bytes
     if (this.skippedBytes >= LIMITS.largeAppendCheckpointBytes) this.due()
+  }
+
+  wrote(bytes: number): void {
+    this.writtenBytes += bytes
+  }
+
+  /** Begins a checkpoint that should end when the next file is half full, so that its syncs are no burst. */
+  fileFilled(): void {
+    if (this.running) return this.due()
+    const beganUs = this.clock.monotonicUs()
+    this.begin(() =>
+      this.requested
+        ? 1
+        : Math.max((2 * this.writtenBytes) / this.fileBytes, (this.clock.monotonicUs() - beganUs) / MAX_SPREAD_US),
+    )
+  }
+
+  /** Begins a checkpoint unless one is running, or the last one has failed. */
+  hasten(): void {
+    if (!this.running && !this.hasFailed) this.begin()
   }
 
   /** Begins a checkpoint, now or after the running one. */
@@ -81,26 +111,31 @@ export class JournalCheckpoints {
     })
   }
 
-  private begin(): void {
+  private begin(schedule = (): number => 1): void {
     if (this.ended !== null) return
     this.timer?.cancel()
     this.timer = null
     this.waitedUs = 0
-    this.skippedBytes = 0
+    this.skippedBytes = this.writtenBytes = 0
     this.running = true
     this.requested = false
     this.dirty = false
     const covered = this.firstPending()
     const { waiting } = this
     this.waiting = []
-    this.run((error) => {
-      this.running = false
-      if (error === null) this.firstNeeded = covered
-      for (const done of waiting) done(error ?? this.ended)
-      if (this.ended !== null) return
-      if (error !== null) this.timer = this.timers.after(RETRY_US, () => this.begin())
-      else if (this.requested) this.begin()
-      else if (this.dirty) this.waitForIdle()
-    }, covered)
+    this.run(
+      (error) => {
+        this.running = false
+        this.hasFailed = error !== null
+        if (error === null) this.firstNeeded = covered
+        for (const done of waiting) done(error ?? this.ended)
+        if (this.ended !== null) return
+        if (error !== null) this.timer = this.timers.after(RETRY_US, () => this.begin())
+        else if (this.requested) this.begin()
+        else if (this.dirty) this.waitForIdle()
+      },
+      covered,
+      schedule,
+    )
   }
 }

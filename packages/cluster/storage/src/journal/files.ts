@@ -53,6 +53,8 @@ export class JournalFiles {
   private active: JournalFile | null = null
   private full: JournalFile[] = []
   private free: JournalFile[] = []
+  /** The bytes of the groups since the last large one. */
+  private smallBytes = Infinity
   private nextSlot = 0
   private taken: ReadonlySet<number> = new Set()
 
@@ -95,7 +97,9 @@ export class JournalFiles {
       Math.ceil(end / LIMITS.journalGrowthBytes) * LIMITS.journalGrowthBytes,
       Math.max(this.options.fileBytes, end),
     )
-    return { file, at: position, growth: end > file.size ? grown - end : 0 }
+    // Among large groups, zeros would save few extensions and double the bytes that are written.
+    const maxGrowth = isLarge(bytes) ? 0 : 4 * (this.smallBytes + bytes)
+    return { file, at: position, growth: end > file.size ? Math.min(grown - end, maxGrowth) : 0 }
   }
 
   /** Call this when the group from `nextPosition` is on disk. */
@@ -103,6 +107,7 @@ export class JournalFiles {
     const active = this.active as JournalFile
     active.position += bytes
     active.last = number
+    this.smallBytes = isLarge(bytes) ? 0 : this.smallBytes + bytes
   }
 
   /** Begins another file. Calls `done` once its name is on disk. May be called again after an error. */
@@ -173,6 +178,10 @@ export class JournalFiles {
     this.free = []
     eachLimited(files, files.length, ({ file }, ended) => file.close(ended), done)
   }
+}
+
+function isLarge(groupBytes: number): boolean {
+  return groupBytes >= LIMITS.journalGrowthBytes / 4
 }
 
 /** Writes a new journal id. After `done` startup never replays groups of an earlier journal. */

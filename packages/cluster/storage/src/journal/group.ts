@@ -1,8 +1,7 @@
-import { type Done, LIMITS } from '@millrace/base'
+import type { Done } from '@millrace/base'
 import type { Generation } from '../types.ts'
 import type { Slab } from '../segment/tail-cache.ts'
 import { encodeGroupHeader, type GroupHeader, headerBytes, type JournalEntry, paddedBytes } from './format.ts'
-import { eachLimited } from '../disk/flow.ts'
 
 /** The parts of a log that the journal uses. */
 export interface JournaledLog {
@@ -12,7 +11,7 @@ export interface JournaledLog {
   readonly generation: Generation
   readonly closed: boolean
   /** Tries to sync its appends in their segment; see `AppendSync`. */
-  readonly sync: { readonly appends: { run(bytes: number, done: (isSynced: boolean) => void): void } }
+  readonly sync: { readonly appends: { run(bytes: number, done: (isSynced: boolean) => void): boolean } }
   /** Everything below `end` is on disk. */
   markDurable(end: number): void
 }
@@ -30,6 +29,8 @@ export interface PendingEntry extends JournalEntry {
   readonly isIncomplete?: boolean
 }
 
+export const NO_PAYLOAD = { bytes: 0, slab: null, at: 0, batches: [] } as const
+
 /** The entries of one write. */
 export interface Group {
   readonly entries: readonly PendingEntry[]
@@ -45,20 +46,22 @@ export interface Group {
 export const COMPLETING_ENTRIES = 2
 
 /**
- * The number of waiting entries that go into the next group: at least one, and at most `max`. A full group does not end with an incomplete
- * entry, because a crash would then lower the log start.
+ * The number of the first entries that fit into these limits, but at least one. The last of them is not incomplete,
+ * because a crash would then lower the log start.
  */
-export function groupCount(pending: readonly PendingEntry[], max: number): number {
-  const limit = Math.min(max, LIMITS.journalGroupEntries)
+export function groupCount(
+  waiting: readonly { readonly entry: PendingEntry }[],
+  max: { readonly entries: number; readonly bytes: number },
+): number {
   let count = 0
   let total = 0
-  for (const { bytes } of pending) {
-    if (count === limit || (count > 0 && total + bytes > LIMITS.journalGroupBytes)) break
+  for (const { entry } of waiting) {
+    if (count === max.entries || (count > 0 && total + entry.bytes > max.bytes)) break
     count++
-    total += bytes
+    total += entry.bytes
   }
-  const extended = Math.min(max, count + COMPLETING_ENTRIES)
-  while (count < extended && pending[count - 1]?.isIncomplete === true) count++
+  const extended = Math.min(waiting.length, count + COMPLETING_ENTRIES)
+  while (count < extended && waiting[count - 1]?.entry.isIncomplete === true) count++
   return count
 }
 
@@ -94,33 +97,4 @@ function buildPayload(entries: readonly PendingEntry[]): Uint8Array[] {
   }
   close()
   return parts
-}
-
-/** The logs that have `largeAppendBytes` or more in these entries, with their bytes; null if there are none. */
-export function findLargeAppends(entries: readonly PendingEntry[]): ReadonlyMap<JournaledLog, number> | null {
-  let total = 0
-  for (const { bytes } of entries) total += bytes
-  if (total < LIMITS.largeAppendBytes) return null
-  const logs = new Map<JournaledLog, number>()
-  for (const { log, bytes } of entries) if (log !== null) logs.set(log, (logs.get(log) ?? 0) + bytes)
-  for (const [log, bytes] of logs) if (bytes < LIMITS.largeAppendBytes) logs.delete(log)
-  return logs.size > 0 ? logs : null
-}
-
-/** Syncs the appends of these logs in their segments. `done` gets the logs that were synced, and may be called synchronously. */
-export function syncLargeAppends(
-  logs: ReadonlyMap<JournaledLog, number>,
-  done: (synced: ReadonlySet<JournaledLog | null>) => void,
-): void {
-  const synced = new Set<JournaledLog>()
-  eachLimited(
-    [...logs],
-    LIMITS.parallelAppendSyncs,
-    ([log, bytes], ended) =>
-      log.sync.appends.run(bytes, (isSynced) => {
-        if (isSynced) synced.add(log)
-        ended(null)
-      }),
-    () => done(synced),
-  )
 }

@@ -1,4 +1,5 @@
 import {
+  type Disk,
   type Done,
   IoError,
   isResourceShortage,
@@ -11,25 +12,27 @@ import {
 import { nextOffset } from '@millrace/records'
 import type { DiskSpace } from '../disk/disk-space.ts'
 import { inOrder } from '../disk/flow.ts'
+import type { IoScheduler } from '../disk/io-scheduler.ts'
 import type { Chunk, TailCache } from '../segment/tail-cache.ts'
 import { JournalBacklog, retainedBy } from './backlog.ts'
-import { JournalCheckpoints } from './checkpoints.ts'
+import { JournalCheckpoints, type JournalCheckpointsOptions } from './checkpoints.ts'
 import { JournalFiles } from './files.ts'
 import { headerBytes, type JournalOp, JOURNAL_ID_BYTES, journalKey } from './format.ts'
 import {
   COMPLETING_ENTRIES,
   encodeGroup,
-  findLargeAppends,
   type Group,
-  groupCount,
+  NO_PAYLOAD,
   type JournaledLog,
   type PendingEntry,
-  syncLargeAppends,
 } from './group.ts'
+import { JournalQueue } from './queue.ts'
 import type { Slots } from './slots.ts'
 
 export interface JournalOptions {
   readonly world: World
+  readonly io: IoScheduler
+  readonly disk: Disk
   readonly path: string
   readonly fileBytes: number
   readonly tails: TailCache
@@ -43,7 +46,7 @@ export interface JournalOptions {
   /** Called when the backlog is no longer too large. */
   readonly caughtUp: () => void
   /** Syncs all segments and writes the checkpoints, so that groups with numbers below `covered` are not needed. */
-  readonly checkpoint: (done: Done<void>, covered: number) => void
+  readonly checkpoint: JournalCheckpointsOptions['run']
 }
 
 /** A change of a log other than an append. */
@@ -57,8 +60,6 @@ export type LogChange =
 
 /** Pads groups, and extends files. */
 const ZEROS = new Uint8Array(1024 * 1024)
-const NO_BATCHES: readonly Uint8Array[] = []
-const NO_PAYLOAD = { bytes: 0, slab: null, at: 0, batches: NO_BATCHES }
 /** The backoff before retrying a write that failed for lack of a resource. */
 const RETRY_US = 1_000_000
 /** New files are slower to write than reused ones, so one erasure serves all requests of this period. */
@@ -67,35 +68,33 @@ const ERASE_DELAY_US = 60_000_000
 const NO_OP = { key: journalKey(ZERO_UUID, 0), op: 'trim', from: 0, end: 0, log: null, generation: 0 } as const
 
 /**
- * Makes appends durable: one journal for all logs of a directory. Every change of a log goes to the page cache of its segments and to the
- * journal. The journal is written with one synchronous write at a time, which contains all changes that arrived meanwhile (a group). Its
- * files are reused once a checkpoint has synced the segments with the same records. Large appends are synced in their segments before their
- * group is written, and it has only their offsets. Either way, nothing is durable before its group.
+ * Makes appends durable: one journal for all logs of a directory. Every change of a log goes to the page cache of its
+ * segments and to the journal. The journal makes one synchronous write at a time, with the changes that arrived
+ * meanwhile (a group). Its files are reused once a checkpoint has synced the segments with the same records. Large
+ * appends are synced in their segments first, and a later group has only their offsets. Either way, nothing is durable
+ * before its group.
  */
 export class Journal {
   /** The random id of this journal. Groups with another id belong to an earlier journal. */
   readonly id = new Uint8Array(JOURNAL_ID_BYTES)
   private readonly options: JournalOptions
   private readonly files: JournalFiles
-  private readonly checkpoints: JournalCheckpoints
+  readonly checkpoints: JournalCheckpoints
   readonly backlog: JournalBacklog
   private readonly header = new Uint8Array(headerBytes(LIMITS.journalGroupEntries + COMPLETING_ENTRIES))
-  private pending: PendingEntry[] = []
+  private readonly queue = new JournalQueue()
+  /** The logs that may have enough in the queue to sync it in their segments. */
+  private readonly large = new Set<JournaledLog>()
   private nextNumber = 1
   private scheduled = false
   /** The backoff timer after a shortage. */
   private timer: Timer | null = null
   private eraseTimer: Timer | null = null
-  /** The next group waits for the syncs of its large appends. */
-  private syncing = false
-  /** The result of those syncs: the pending entries that they cover, and the bytes that these no longer have. */
-  private synced: { readonly count: number; readonly bytes: number } | null = null
   private writing: Group | null = null
   private ended = false
   /** The error of the current group during a shortage. */
   private shortage: IoError | null = null
-  /** The numbers of entries that were added, and that are on disk. */
-  private added = 0
+  /** All entries up to this number are on disk. */
   private written = 0
   /** The calls of `flush`, each with the number of entries that it waits for. */
   private waiting: { readonly until: number; readonly done: Done<void> }[] = []
@@ -107,13 +106,13 @@ export class Journal {
 
   constructor(options: JournalOptions) {
     this.options = options
-    const { world, path, fileBytes, checkpoint } = options
-    this.files = new JournalFiles({ disk: world.disk, path, fileBytes })
+    const { world, disk, path, fileBytes, checkpoint } = options
+    this.files = new JournalFiles({ disk, path, fileBytes })
     const firstPending = (): number => this.firstPending
-    this.checkpoints = new JournalCheckpoints({ timers: world.timers, run: checkpoint, firstPending })
+    this.checkpoints = new JournalCheckpoints({ world, fileBytes, run: checkpoint, firstPending })
     this.backlog = new JournalBacklog(world, path, options.caughtUp)
     world.random.fill(this.id)
-    trackRetained('the journal', () => retainedBy(this.pending))
+    trackRetained('the journal', () => retainedBy(this.queue.entries))
   }
 
   /** Opens the first file. Reuses the files that an earlier journal left in these slots. Call it before any other method. */
@@ -136,7 +135,7 @@ export class Journal {
       const end = nextOffset(batch, 0)
       if (slab !== null) this.options.tails.pin(slab)
       // The caller may reuse the memory of the batches.
-      const own = slab === null ? batches.slice(first, index + 1).map((one) => new Uint8Array(one)) : NO_BATCHES
+      const own = slab === null ? batches.slice(first, index + 1).map((one) => new Uint8Array(one)) : NO_PAYLOAD.batches
       this.push({ key, log, generation, op: 'append', from: begin, end, bytes, slab, at, batches: own, done: null })
       begin = end
       at += bytes
@@ -167,16 +166,26 @@ export class Journal {
     return group >= this.checkpoints.firstNeeded
   }
 
+  /** The bytes of the log's batches that wait for a write. */
+  bytesOf(log: JournaledLog): number {
+    return this.queue.bytesOf(log)
+  }
+
+  /** The bytes that the log may add to the backlog. */
+  backlogRoom(log: JournaledLog): number {
+    return this.backlog.room(this.bytesOf(log), this.queue.partitionCount)
+  }
+
   /** Whether everything is written. */
   get idle(): boolean {
-    return this.pending.length === 0 && this.writing === null
+    return this.queue.isEmpty && this.writing === null
   }
 
   /** Writes everything that was added before this call. `done` gets an error after a shortage or a failure of the disk. */
   flush(done: Done<void>): void {
     if (this.ended) return done(this.endedError())
     if (this.shortage !== null || this.idle) return done(this.shortage)
-    this.waiting.push({ until: this.added, done })
+    this.waiting.push({ until: this.queue.added, done })
     this.write()
   }
 
@@ -226,9 +235,9 @@ export class Journal {
     this.eraseTimer?.cancel()
     this.backlog.end()
     this.checkpoints.end(this.endedError())
-    const abandoned = [...(this.writing?.entries ?? []), ...this.pending]
+    const abandoned = [...(this.writing?.entries ?? []), ...this.queue.entries]
     this.writing = null
-    this.pending = []
+    this.queue.clear()
     for (const { done } of abandoned) done?.(why)
     if (this.waiting.length > 0) this.options.world.timers.after(0, () => this.completeFlushes(this.endedError()))
   }
@@ -245,8 +254,8 @@ export class Journal {
 
   private push(entry: PendingEntry): void {
     if (this.ended) return
-    this.pending.push(entry)
-    this.added++
+    this.queue.add(entry)
+    if (entry.log !== null && this.queue.isLarge(entry.log)) this.large.add(entry.log)
     this.backlog.add(entry.bytes)
     this.checkpoints.changed()
     this.schedule()
@@ -254,63 +263,52 @@ export class Journal {
 
   /** Writes at the end of the turn, so that all appends of the turn are in one group. */
   private schedule(): void {
-    if (this.scheduled || this.syncing || this.writing !== null || this.ended) return
+    if (this.scheduled || (this.writing !== null && this.large.size === 0) || this.ended) return
     this.scheduled = true
     this.options.world.timers.endOfTurn(this.write)
   }
 
   private readonly write = (): void => {
     this.scheduled = false
-    if (this.syncing || this.writing !== null || this.ended || this.pending.length === 0) return
-    const { synced } = this
-    if (synced === null && this.startSyncs()) return
-    this.synced = null
-    this.writing = this.takeGroup(synced?.count ?? this.pending.length)
-    this.writeGroup(this.writing)
-    if (synced === null || synced.bytes === 0) return
-    this.checkpoints.skipped(synced.bytes)
-    // The syncs of the next group do not depend on this write, so they run beside it.
     this.startSyncs()
+    if (this.writing !== null || this.ended) return
+    const entries = this.queue.take((bytes) => this.options.io.shares.fit('commit', bytes))
+    if (entries.length === 0) return
+    const head = { journalId: this.id, number: this.nextNumber++, firstNeeded: this.checkpoints.firstNeeded }
+    this.writing = encodeGroup(head, entries, this.header)
+    this.writeGroup(this.writing)
   }
 
-  /** Syncs the large appends of the next group, and then writes it as soon as it can. Returns false if it has none. */
-  private startSyncs(): boolean {
-    const large = findLargeAppends(this.pending)
-    if (large === null) return false
-    // Entries that are added during the syncs are left to a later group: the syncs may not cover them, and they may be large, too.
-    const count = this.pending.length
-    this.syncing = true
-    syncLargeAppends(large, (logs) => {
-      this.syncing = false
+  /** A log that cannot sync its appends now stays in the set, and tries again before the next group. */
+  private startSyncs(): void {
+    for (const log of this.large) if (!this.queue.isLarge(log) || this.startSync(log)) this.large.delete(log)
+  }
+
+  private startSync(log: JournaledLog): boolean {
+    // The sync may not cover entries that are added later.
+    const until = this.queue.added
+    const hasBegun = log.sync.appends.run(this.bytesOf(log), (isSynced) => {
       if (this.ended) return
-      this.synced = { count, bytes: this.dropBatches(logs, count) }
+      this.queue.release(log)
+      const skipped = isSynced ? this.dropBatches(log, until) : 0
+      this.large.add(log)
       this.write()
+      this.checkpoints.skipped(skipped)
     })
-    return true
+    if (hasBegun) this.queue.hold(log)
+    return hasBegun
   }
 
-  /** Removes the batches of these logs from the first `count` entries, because their segments have them on disk. Returns their bytes. */
-  private dropBatches(synced: ReadonlySet<JournaledLog | null>, count: number): number {
+  /** Removes the batches from the log's entries up to `until`, because its segment has them. Returns their bytes. */
+  private dropBatches(log: JournaledLog, until: number): number {
     let bytes = 0
-    for (let at = 0; at < count; at++) {
-      const entry = this.pending[at] as PendingEntry
-      if (!synced.has(entry.log)) continue
+    for (const entry of this.queue.dropBatches(log, until)) {
       if (entry.slab !== null) this.options.tails.unpin(entry.slab)
-      this.pending[at] = { ...entry, ...NO_PAYLOAD }
       bytes += entry.bytes
     }
     this.skippedBytes += bytes
     this.backlog.skipped(bytes)
     return bytes
-  }
-
-  private takeGroup(max: number): Group {
-    const { pending } = this
-    const count = groupCount(pending, max)
-    const entries = count === pending.length ? pending : pending.slice(0, count)
-    this.pending = count === pending.length ? [] : pending.slice(count)
-    const head = { journalId: this.id, number: this.nextNumber++, firstNeeded: this.checkpoints.firstNeeded }
-    return encodeGroup(head, entries, this.header)
   }
 
   private writeGroup(group: Group): void {
@@ -332,7 +330,7 @@ export class Journal {
     this.files.roll((error) => {
       // Nothing was written, so every shortage is temporary.
       if (error !== null) return isResourceShortage(error) ? this.retryLater(group, error) : this.fail(error)
-      if (this.files.fullCount > 0) this.checkpoints.due()
+      if (this.files.fullCount > 0) this.checkpoints.fileFilled()
       this.writeGroup(group)
     })
   }
@@ -359,15 +357,17 @@ export class Journal {
     this.shortage = null
     if (this.ended) return
     this.groups++
-    this.written += group.entries.length
+    this.written = this.queue.taken
     this.bytes += group.bytes
     this.files.wrote(group.bytes, group.number)
     this.files.release(group.firstNeeded)
+    this.checkpoints.wrote(group.bytes)
+    this.options.io.shares.setDebt('checkpoint', this.files.fullCount - 1)
     this.reportDurable(group)
     this.backlog.written(group.entries)
     this.completeFlushes(null)
     if (this.waiting.length > 0) this.write()
-    else if (this.pending.length > 0) this.schedule()
+    else if (!this.queue.isEmpty) this.schedule()
   }
 
   /** Reports the group as durable: each log once, with its last entry, unless the log was truncated since. */

@@ -1,8 +1,11 @@
 import type { Done } from '@millrace/base'
 import { tryIo } from '../disk/flow.ts'
-import { syncAppends } from '../disk/watched-disk.ts'
+import { scheduled } from '../disk/scheduled-file.ts'
 import type { Segment } from '../segment/segment.ts'
 import type { LogState } from './log-state.ts'
+
+/** Large appends of this size in total are worth an early checkpoint. */
+const BULK_BYTES = 2 * 1024 * 1024
 
 /** The other syncs of the log; see `LogSync`. */
 interface SyncRounds {
@@ -34,34 +37,38 @@ export class AppendSync {
   }
 
   /**
-   * Syncs all appends so far; the journal would have to write `bytes` of them. `done` gets whether they are on disk, and may be called within
-   * the call. A failed sync takes the log directory offline.
+   * Begins to sync all appends so far, of which the journal would have to write `bytes`. Returns false if that is not
+   * possible. Otherwise `done` later gets whether they are on disk. A failed sync takes the log directory offline.
    */
-  run(bytes: number, done: (isSynced: boolean) => void): void {
+  run(bytes: number, done: (isSynced: boolean) => void): boolean {
     const { log } = this
     const { active, deps } = log
     this.largeBytes += bytes
-    if (!log.isUsable || !this.areFilesTrusted || !this.isMostlyLarge) return done(false)
+    // A new log that is filled in bulk, such as a new replica, is written twice until the next checkpoint.
+    if (this.largeBytes >= BULK_BYTES && deps.journal?.needs(log.truncation.lastGroup) === true)
+      deps.journal.checkpoints.hasten()
+    if (!log.isUsable || !this.areFilesTrusted || !this.isMostlyLarge) return false
     if (!this.rounds.isSyncedExceptTail) {
       this.rounds.syncRolled()
-      return done(false)
+      return false
     }
     const rejected = tryIo(() => {
       log.store.writeBuffered()
       deps.files.getBlocking(active)
     })
-    if (rejected !== null) return done(false)
+    if (rejected !== null) return false
     // From now on a truncation of these records leaves the files as they are until the journal has it.
     log.offsets.promiseLargeAppend()
     this.onSyncStart()
     const waiting: Done<void>[] = []
     this.waiting = waiting
-    syncAppends(deps.files.getBlocking(active), (error) => {
+    scheduled(deps.files.getBlocking(active)).syncs.sync('append', (error) => {
       this.waiting = null
       if (error !== null && !log.closed) deps.fail(error)
       for (const waiter of waiting) waiter(error)
       done(error === null)
     })
+    return true
   }
 
   /** Call this when any sync of the last segment begins. */
@@ -86,7 +93,7 @@ export class AppendSync {
     return !truncation.isUnfinished && store.dropped.size === 0 && deps.journal?.needs(truncation.lastGroup) === false
   }
 
-  /** All logs wait for the sync, so it must not consist mostly of small appends, which the journal already has. */
+  /** The appends wait for the sync, so it must not consist mostly of small ones, which the journal already has. */
   private get isMostlyLarge(): boolean {
     const { active } = this.log
     return 2 * this.largeBytes >= active.size - (active === this.segment ? this.size : 0)

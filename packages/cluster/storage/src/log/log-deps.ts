@@ -2,6 +2,8 @@ import type { Done, IoError, World } from '@millrace/base'
 import type { BackgroundWork } from '../disk/background-work.ts'
 import type { FlushMode } from '../types.ts'
 import type { DiskSpace } from '../disk/disk-space.ts'
+import type { DiskViews } from '../disk/disk-views.ts'
+import type { IoScheduler } from '../disk/io-scheduler.ts'
 import type { FileRemover } from '../disk/file-remover.ts'
 import type { Step } from '../disk/flow.ts'
 import type { OpenFiles } from '../disk/open-files.ts'
@@ -16,6 +18,9 @@ import type { MaxTimestampScanner } from './max-timestamp-scanner.ts'
 export interface LogDeps {
   readonly compactor: { pause(log: object): () => void }
   readonly world: World
+  readonly io: IoScheduler
+  /** The disk of `world` is the general one of these views. */
+  readonly disks: DiskViews
   readonly flushMode: FlushMode
   readonly files: OpenFiles
   readonly indexes: IndexCache
@@ -46,7 +51,7 @@ export interface LogDeps {
   /** Whether a call failed for lack of disk space, file descriptors or memory, so that it may succeed later. Logs the shortage. */
   isResourceExhausted(error: IoError): boolean
   /** Appends that waited for the disk can resume. */
-  caughtUp(): void
+  readonly caughtUp: () => void
   /** Writes the checkpoints again because the high watermark on disk is above the end of a truncated log. */
   lowerCheckpoint(done: (error: IoError | null) => void): void
 }

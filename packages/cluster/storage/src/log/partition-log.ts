@@ -15,6 +15,7 @@ import { inOrder } from '../disk/flow.ts'
 import type { RollParams, Segment } from '../segment/segment.ts'
 import { CorruptLogError } from '../segment/segment-file.ts'
 import { type Chunk, splitForSlabs, UNPOOLED_MEMORY } from '../segment/tail-cache.ts'
+import { admitBytes } from './append-admission.ts'
 import { CompactionMarks } from './compaction-marks.ts'
 import { SegmentDeleter } from './deleter.ts'
 import type { LogDeps } from './log-deps.ts'
@@ -85,6 +86,10 @@ export class SegmentedLog extends LogState implements PartitionLog {
     this.retention.onReconfigure(config)
     super.configure(config)
     if (this.isUsable) this.completeIndexes()
+  }
+
+  admit(firstBytes: number, totalBytes: number): number {
+    return admitBytes(this, firstBytes, totalBytes)
   }
 
   append(batches: readonly Uint8Array[], nowMs: number, writeThrough = false): void {

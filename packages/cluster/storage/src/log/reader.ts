@@ -12,6 +12,7 @@ import {
 } from '@millrace/records'
 import type { LogSlice, ReadMemory } from '../types.ts'
 import { tryIo } from '../disk/flow.ts'
+import { scheduled } from '../disk/scheduled-file.ts'
 import { headerProblem } from '../segment/batch-walk.ts'
 import { indexAfter, type Segment, segmentAt } from '../segment/segment.ts'
 import { isLostFile, CorruptLogError, readSegment, UnreadableError } from '../segment/segment-file.ts'
@@ -207,7 +208,8 @@ export class LogReader {
       if (error !== null) return this.onOpenError(request, window, error)
       if (request.into.length < wanted) request.into = request.memory.take(wanted)
       const into = request.into.subarray(0, wanted)
-      readSegment(file, window.position, into, (readError) => {
+      // Only readers that copy the log, such as followers and uploads, have its CRCs checked.
+      readSegment(request.checkCrc ? scheduled(file).readingAs('copy') : file, window.position, into, (readError) => {
         if (readError === null) this.onRead(request, window, into)
         else if (readError instanceof UnreadableError) this.onUnreadable(request, window, readError)
         else this.retryOrFail(request, window.segment, readError)

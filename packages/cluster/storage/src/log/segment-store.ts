@@ -182,11 +182,8 @@ export class SegmentStore implements BufferedLog {
   }
 
   private createFile(segment: Segment): void {
-    const { world, files, space } = this.#log.deps
-    files.add(
-      segment,
-      space.withReserve(() => world.disk.openBlocking(segment.logPath, 'create')),
-    )
+    const { files, space } = this.#log.deps
+    space.withReserve(() => files.create(segment))
     this.flushIndex(segment)
   }
 

@@ -1,4 +1,13 @@
-import { type Codec, type Done, type File, IoError, isResourceShortage, LIMITS, type World } from '@millrace/base'
+import {
+  type Codec,
+  type Disk,
+  type Done,
+  type File,
+  IoError,
+  isResourceShortage,
+  LIMITS,
+  type World,
+} from '@millrace/base'
 import {
   BATCH_HEADER_BYTES,
   batchBytes,
@@ -35,6 +44,8 @@ export interface BatchVisitor {
 
 export interface ReadRequest {
   readonly world: World
+  /** The view of the disk that is read. The default is the world's. */
+  readonly disk?: Disk
   readonly throttler: Throttler
   readonly path: string
   readonly size: number
@@ -48,8 +59,9 @@ export interface ReadRequest {
  * `alive` returns false.
  */
 export function visitBatches(request: ReadRequest, done: Done<void>): void {
+  const { disk = request.world.disk } = request
   const open = (isLast: boolean): void =>
-    request.world.disk.open(request.path, 'read', (error, file) => {
+    disk.open(request.path, 'read', (error, file) => {
       if (error === null) new BatchReader(request, file, (failed) => file.close(() => done(failed))).start()
       else if (!isLostFile(error)) done(error)
       else if (isLast) done(new UnreadableError(request.path, 0, error))

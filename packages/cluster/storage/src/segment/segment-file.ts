@@ -17,7 +17,7 @@ export class UnreadableError extends CorruptLogError {
 }
 
 /** Fills `into` with bytes that a segment must have. Fails with {@link UnreadableError}, or with an error unrelated to the file, such as a shortage. */
-export function readSegment(file: File, at: number, into: Uint8Array, done: Done<void>): void {
+export function readSegment(file: Pick<File, 'path' | 'read'>, at: number, into: Uint8Array, done: Done<void>): void {
   const attempt = (isLast: boolean): void =>
     file.read(at, into, (error, count) => {
       if (error === null ? count === into.length : error.code !== 'EIO') return done(error)

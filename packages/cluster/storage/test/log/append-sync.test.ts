@@ -70,6 +70,13 @@ describe('large appends', () => {
     expect(append(LARGE)).toBe(true)
   })
 
+  it('cause that checkpoint if they come in bulk', () => {
+    const { log, append } = settled()
+    append(LARGE, LARGE)
+    log.truncate(1)
+    expect([append(LARGE), append(2 << 20), append(LARGE)]).toEqual([false, false, true])
+  })
+
   it('go to the journal until a new segment has its name on disk', () => {
     const { append } = settled({}, { ...DEFAULT_LOG_CONFIG, segmentBytes: 7000 })
     expect([append(LARGE), append(LARGE), append(LARGE), append(LARGE)]).toEqual([true, true, false, true])

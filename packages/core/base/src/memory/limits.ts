@@ -62,15 +62,15 @@ export const LIMIT_TABLE = {
   journalGroupBytes: limit(4 * MIB, 1),
   /** The maximum number of entries of one write to the journal. */
   journalGroupEntries: limit(1024, 1),
-  /** A large append is split into journal entries of about this size, because a replay reads one entry at a time. */
-  journalEntryBytes: limit(MIB, 1),
+  /** A large append is split into journal entries of about this size, so that logs can take turns. */
+  journalEntryBytes: limit(256 * KIB, 1),
   /**
    * A log that has this much for one write of the journal syncs it in its segment instead, so that it is written only once. It is more than
    * the five default batches that a producer has in flight, and less than one nearly full batch of 128 KiB.
    */
   largeAppendBytes: limit(96 * KIB, 1),
-  /** Such syncs at the same time. Reads need the disk and the thread pool, too. */
-  parallelAppendSyncs: limit(8, 1),
+  /** The bytes that a disk may have in flight at first. The window adapts between half and 32 times as much. */
+  ioWindowBytes: limit(MIB, 4 * KIB),
   /** The journal's next checkpoint begins after this many bytes of large appends, because a start after a crash reads them. */
   largeAppendCheckpointBytes: limit(256 * MIB, KIB),
   /** The maximum time between a change and the journal's next checkpoint, so that a start replays little. */

@@ -4,7 +4,7 @@ import { bug, type PlantedBug, rare } from './bug.ts'
 const LARGE_APPEND_BUGS: readonly PlantedBug[] = [
   bug('a large append is not synced', [
     'cluster/storage/src/log/append-sync.ts',
-    'syncAppends(deps.files.getBlocking(active), (error) => {',
+    "scheduled(deps.files.getBlocking(active)).syncs.sync('append', (error) => {",
     'deps.world.timers.after(0, (error = null) => {',
   ]),
   bug('a large append is synced before it is written to its segment', [

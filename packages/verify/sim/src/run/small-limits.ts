@@ -17,6 +17,7 @@ const FOR_STEADY_LOAD: ReadonlySet<string> = new Set<keyof SmallLimits>([
   'journalGroupEntries',
   'journalGroupBytes',
   'journalBacklogBytes',
+  'ioWindowBytes',
   'tailCacheBytes',
   'replicationWindowBytes',
   'pendingRequests',

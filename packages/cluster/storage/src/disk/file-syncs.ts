@@ -1,0 +1,157 @@
+import type { Done, File, IoError, Timer } from '@millrace/base'
+import type { IoClass } from './io-queues.ts'
+import type { IoScheduler, ScheduledCall } from './io-scheduler.ts'
+
+/** Writeback waits this long, because the writer may be about to sync the file itself. */
+const WRITEBACK_DELAY_US = 1000
+/** No client waits for the syncs of these classes. */
+const BACKGROUND: ReadonlySet<IoClass> = new Set(['checkpoint', 'compaction', 'copy'])
+
+/** How a file is synced early, before its dirty pages are too many for one sync. */
+export interface Writeback {
+  readonly ioClass: IoClass
+  /** Receives the error of such a sync. Later syncs of the file return it in any case. */
+  readonly failed?: (error: IoError) => void
+}
+
+/**
+ * Owns the dirty bytes of one open file, and syncs them. A sync sends all of them to the disk at once, so writeback
+ * and backpressure keep them within the window.
+ *
+ * One sync runs at a time, because of two concurrent ones only one may see a write error. The first error is final.
+ */
+export class FileSyncs {
+  readonly #file: File
+  readonly #io: IoScheduler
+  #writeback: Writeback | undefined
+  /** The bytes that were appended since the last sync began. */
+  #dirtyBytes = 0
+  /** An earlier process may have left all of the file unsynced, so the first sync may take longer. */
+  #inheritedBytes: number
+  #failure: IoError | null = null
+  #timer: Timer | null = null
+  /** The sync that is queued or running. */
+  #call: ScheduledCall<void> | null = null
+  #isRunning = false
+  #requests: { readonly ioClass: IoClass; readonly done: Done<void> }[] = []
+  /** The writers that wait for the next sync to begin. */
+  readonly #blocked = new Set<() => void>()
+  readonly #onIdle: () => void
+
+  constructor(file: File, io: IoScheduler, options: { writeback: Writeback | undefined; onIdle: () => void }) {
+    this.#file = file
+    this.#io = io
+    this.#writeback = options.writeback
+    this.#onIdle = options.onIdle
+    this.#inheritedBytes = file.size
+  }
+
+  get dirtyBytes(): number {
+    return this.#dirtyBytes
+  }
+
+  get isIdle(): boolean {
+    return this.#call === null && this.#requests.length === 0
+  }
+
+  /** Whether the dirty bytes are more than one call of the class should transfer. */
+  isDue(ioClass: IoClass): boolean {
+    return this.#io.shares.piece(ioClass, this.#dirtyBytes) < this.#dirtyBytes
+  }
+
+  appended(bytes: number): void {
+    this.#dirtyBytes += bytes
+    this.#scheduleWriteback()
+  }
+
+  /** Calls `resume` once the dirty bytes are on their way to the disk, or the file is closed. */
+  awaitWriteback(resume: () => void): void {
+    this.#blocked.add(resume)
+    this.#scheduleWriteback()
+  }
+
+  sync(ioClass: IoClass, done: Done<void>): void {
+    this.#cancelWriteback()
+    this.#requests.push({ ioClass, done })
+    this.#proceed()
+  }
+
+  /** Stops writeback, because the file is being closed. Requested syncs still run. */
+  end(): void {
+    this.#writeback = undefined
+    this.#cancelWriteback()
+    this.#unblock()
+  }
+
+  #dueWriteback(): IoClass | undefined {
+    const ioClass = this.#writeback?.ioClass
+    return ioClass !== undefined && (this.#blocked.size > 0 || this.isDue(ioClass)) ? ioClass : undefined
+  }
+
+  #scheduleWriteback(): void {
+    if (this.#call !== null || this.#timer !== null || this.#dueWriteback() === undefined) return
+    this.#timer = this.#io.world.timers.after(WRITEBACK_DELAY_US, () => {
+      this.#timer = null
+      this.#proceed()
+    })
+  }
+
+  #cancelWriteback(): void {
+    this.#timer?.cancel()
+    this.#timer = null
+    if (this.#call === null || this.#isRunning || this.#requests.length > 0) return
+    this.#io.cancel(this.#call)
+    this.#call = null
+  }
+
+  #proceed(): void {
+    if (this.#call !== null) return
+    const ioClass = this.#requests[0]?.ioClass ?? this.#dueWriteback()
+    if (ioClass === undefined) return
+    // The segment of a large append was on disk when it was opened.
+    if (ioClass === 'append') this.#inheritedBytes = 0
+    let covered = Infinity
+    this.#call = {
+      ioClass,
+      path: this.#file.path,
+      isBackground: BACKGROUND.has(ioClass),
+      extraBytes: this.#inheritedBytes,
+      bytes: () => this.#dirtyBytes,
+      run: (ended) => {
+        covered = this.#requests.length
+        this.#begin(ended)
+      },
+      done: (error) => this.#finish(error, covered),
+    }
+    this.#io.run(this.#call)
+  }
+
+  #begin(ended: Done<void>): void {
+    this.#isRunning = true
+    this.#dirtyBytes = this.#inheritedBytes = 0
+    if (this.#failure === null) this.#file.sync(ended)
+    else this.#io.world.timers.after(0, () => ended(this.#failure))
+    this.#unblock()
+  }
+
+  /** The sync has covered the first `covered` requests, which were made before it began. */
+  #finish(error: IoError | null, covered: number): void {
+    this.#call = null
+    this.#isRunning = false
+    if (error !== null) {
+      this.#failure ??= error
+      // An abandoned disk fails a sync without beginning it, and writeback must not repeat that forever.
+      this.#dirtyBytes = 0
+      this.#unblock()
+      if (covered === 0) this.#writeback?.failed?.(error)
+    }
+    for (const { done } of this.#requests.splice(0, covered)) done(this.#failure)
+    this.#proceed()
+    if (this.isIdle) this.#onIdle()
+  }
+
+  #unblock(): void {
+    for (const resume of this.#blocked) this.#io.world.timers.after(0, resume)
+    this.#blocked.clear()
+  }
+}

@@ -1,0 +1,82 @@
+import type { Done, Timer, World } from '@millrace/base'
+import type { DiskCall, DiskWatchdog } from './disk-watchdog.ts'
+import { IoQueues, type IoRequest } from './io-queues.ts'
+
+const BEHIND_US = 1_000_000
+
+export interface ScheduledCall<T> extends IoRequest, DiskCall<T> {
+  readonly done: Done<T>
+}
+
+/**
+ * Runs the asynchronous calls to the disk of one log directory, in the order that {@link IoQueues} decides. The
+ * watchdog sees a call only once it has begun, because a wait in these queues is no sign of a hung disk.
+ */
+export class IoScheduler {
+  readonly world: Pick<World, 'clock' | 'timers'>
+  readonly watchdog: DiskWatchdog
+  readonly #queues = new IoQueues<ScheduledCall<unknown>>()
+  /** Callers size their calls by the shares of their classes. */
+  readonly shares: Pick<IoQueues<IoRequest>, 'fit' | 'piece' | 'setDebt'> = this.#queues
+  #timer: Timer | null = null
+  #isCompleting = false
+  #isEnded = false
+
+  constructor(world: Pick<World, 'clock' | 'timers'>, watchdog: DiskWatchdog) {
+    this.world = world
+    this.watchdog = watchdog
+  }
+
+  /** Whether a sync of recent appends has taken far longer than the window should allow. */
+  get isBehind(): boolean {
+    const nowUs = this.world.clock.monotonicUs()
+    return Math.max(this.#queues.ageUs('append', nowUs), this.#queues.ageUs('writeback', nowUs)) > BEHIND_US
+  }
+
+  run<T>(call: ScheduledCall<T>): void {
+    this.#queues.add(call as ScheduledCall<unknown>)
+    if (!this.#isCompleting) this.#dispatch()
+  }
+
+  /** Removes a call that has not begun. Its `done` is never called. */
+  cancel<T>(call: ScheduledCall<T>): void {
+    this.#queues.cancel(call as ScheduledCall<unknown>)
+  }
+
+  /** Stops adapting and watching. Calls still run. */
+  end(): void {
+    this.#isEnded = true
+    this.#timer?.cancel()
+    this.watchdog.end()
+  }
+
+  #dispatch(adaptAfterUs = Math.ceil(this.#queues.window.targetUs / 2)): void {
+    const queues = this.#queues
+    const nowUs = this.world.clock.monotonicUs()
+    for (let call = queues.next(nowUs); call !== null; call = queues.next(nowUs)) this.#begin(call)
+    if (queues.isAdapting && !this.#isEnded) this.#timer ??= this.world.timers.after(adaptAfterUs, this.#adapt)
+  }
+
+  #begin(call: ScheduledCall<unknown>): void {
+    this.watchdog.run(call, (error, value) => {
+      this.#queues.end(call, this.world.clock.monotonicUs())
+      // Calls that the callback makes begin after it, in the order of their classes, so that a commit comes first.
+      this.#isCompleting = true
+      try {
+        call.done(error, value)
+      } finally {
+        this.#isCompleting = false
+        this.#dispatch()
+      }
+    })
+  }
+
+  /** Finished calls report before the end of the turn, so that a busy event loop does not look like a slow disk. */
+  readonly #adapt = (): void => {
+    const nowUs = this.world.clock.monotonicUs()
+    this.world.timers.endOfTurn(() => {
+      this.#timer = null
+      this.#dispatch(this.#queues.adapt(nowUs))
+    })
+  }
+}

@@ -1,0 +1,66 @@
+import type { DirEntry, Disk, Done, File, OpenMode, Volume } from '@millrace/base'
+import type { DiskCall } from './disk-watchdog.ts'
+import type { IoScheduler } from './io-scheduler.ts'
+import { type IoPolicy, NO_BYTES, ScheduledFile, type ViewState } from './scheduled-file.ts'
+
+/**
+ * A view of a disk whose calls go through an {@link IoScheduler}, in the classes that its policy names. While the disk
+ * is stalled, synchronous calls throw `DiskStalled`.
+ */
+export class ScheduledDisk implements Disk {
+  readonly #disk: Disk
+  readonly #view: ViewState
+
+  constructor(disk: Disk, io: IoScheduler, policy: IoPolicy) {
+    this.#disk = disk
+    this.#view = { io, policy, outputs: new Set() }
+  }
+
+  open(path: string, how: OpenMode, done: Done<File>): void {
+    this.#run<File>(
+      path,
+      (ended) => this.#disk.open(path, how, ended),
+      (error, file) => done(error, error === null ? new ScheduledFile(file, this.#view) : file),
+    )
+  }
+
+  openBlocking(path: string, how: OpenMode): File {
+    this.#view.io.watchdog.checkResponsive(path)
+    return new ScheduledFile(this.#disk.openBlocking(path, how), this.#view)
+  }
+
+  list(path: string, done: Done<readonly DirEntry[]>): void {
+    this.#run(path, (ended, progressed) => this.#disk.list(path, ended, progressed), done)
+  }
+
+  mkdir(path: string, done: Done<void>): void {
+    this.#run(path, (ended) => this.#disk.mkdir(path, ended), done)
+  }
+
+  rename(from: string, to: string, done: Done<void>): void {
+    this.#run(from, (ended) => this.#disk.rename(from, to, ended), done)
+  }
+
+  renameBlocking(from: string, to: string): void {
+    this.#view.io.watchdog.checkResponsive(from)
+    this.#disk.renameBlocking(from, to)
+  }
+
+  remove(path: string, done: Done<void>): void {
+    const run = (ended: Done<void>): void => this.#disk.remove(path, ended)
+    this.#view.io.run({ ioClass: 'checkpoint', isBackground: true, path, bytes: NO_BYTES, run, done })
+  }
+
+  syncDir(path: string, done: Done<void>): void {
+    this.#run(path, (ended) => this.#disk.syncDir(path, ended), done)
+  }
+
+  volume(path: string, done: Done<Volume>): void {
+    this.#run(path, (ended) => this.#disk.volume(path, ended), done)
+  }
+
+  #run<T>(path: string, run: DiskCall<T>['run'], done: Done<T>): void {
+    const { io, policy } = this.#view
+    io.run({ ioClass: policy.names, path, bytes: NO_BYTES, run, done })
+  }
+}

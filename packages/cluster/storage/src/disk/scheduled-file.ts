@@ -1,0 +1,177 @@
+import { assert, type Done, type File } from '@millrace/base'
+import { FileSyncs, type Writeback } from './file-syncs.ts'
+import type { IoClass } from './io-queues.ts'
+import type { IoScheduler } from './io-scheduler.ts'
+
+/** A read that returns within this time came from the page cache, or from a disk that is as fast. */
+const CACHED_READ_US = 1000
+/** The number of sequential readers of a file whose last reads are remembered. */
+const CACHED_RANGES = 8
+
+export const NO_BYTES = (): number => 0
+
+/** The classes in which the calls of one kind of work run. */
+export interface IoPolicy {
+  /** The class of calls on names and directories. */
+  readonly names: IoClass
+  readonly reads: IoClass
+  /** The class of synchronous writes. */
+  readonly writes: IoClass
+  readonly syncs: (path: string) => IoClass
+  /** With `pacesReads` a job that writes what it reads gets backpressure: its reads wait for the writeback. */
+  readonly writeback?: Writeback & { readonly pacesReads?: boolean }
+}
+
+/** What the files of one view share. */
+export interface ViewState {
+  readonly io: IoScheduler
+  readonly policy: IoPolicy
+  /** The open files whose writeback paces the reads. */
+  readonly outputs: Set<FileSyncs>
+}
+
+/** A file of a `ScheduledDisk`. Its reads are cut into pieces that fit the window, and its dirty bytes are counted. */
+export class ScheduledFile implements File {
+  readonly path: string
+  readonly syncs: FileSyncs
+  readonly #file: File
+  readonly #view: ViewState
+  /** The ranges of recent reads from the page cache. A similar read that continues one is probably cached, too. */
+  readonly #cached: { readonly from: number; readonly to: number }[] = []
+  /** The reads and writes that are queued or in flight. The file is closed after them, and after its syncs. */
+  #calls = 0
+  readonly #closing: Done<void>[] = []
+
+  constructor(file: File, view: ViewState) {
+    this.path = file.path
+    this.#file = file
+    this.#view = view
+    this.syncs = new FileSyncs(file, view.io, { writeback: view.policy.writeback, onIdle: () => this.#closeIfIdle() })
+  }
+
+  get size(): number {
+    return this.#file.size
+  }
+
+  sizeBlocking(): number {
+    return this.#responsive().sizeBlocking?.() ?? this.size
+  }
+
+  appendBlocking(parts: readonly Uint8Array[]): void {
+    const { size } = this
+    this.#responsive().appendBlocking(parts)
+    this.syncs.appended(this.size - size)
+    if (this.#view.policy.writeback?.pacesReads === true) this.#view.outputs.add(this.syncs)
+  }
+
+  writeAt(at: number, parts: readonly Uint8Array[], done: Done<void>): void {
+    const { io, policy } = this.#view
+    const bytes = parts.reduce((sum, part) => sum + part.length, 0)
+    const run = (ended: Done<void>): void => this.#file.writeAt(at, parts, ended)
+    io.run({ ioClass: policy.writes, path: this.path, bytes: () => bytes, run, done: this.#keepOpen(done) })
+  }
+
+  read(at: number, into: Uint8Array, done: Done<number>): void {
+    this.#read(this.#view.policy.reads, at, into, this.#keepOpen(done))
+  }
+
+  /** Returns a view whose reads run in another class. */
+  readingAs(ioClass: IoClass): Pick<File, 'path' | 'read'> {
+    return { path: this.path, read: (at, into, done) => this.#read(ioClass, at, into, this.#keepOpen(done)) }
+  }
+
+  readBlocking(at: number, into: Uint8Array): number {
+    return this.#responsive().readBlocking(at, into)
+  }
+
+  truncateBlocking(size: number): void {
+    this.#responsive().truncateBlocking(size)
+  }
+
+  sync(done: Done<void>): void {
+    this.syncs.sync(this.#view.policy.syncs(this.path), done)
+  }
+
+  close(done: Done<void>): void {
+    this.#endWriteback()
+    this.#closing.push(done)
+    this.#closeIfIdle()
+  }
+
+  closeBlocking(): void {
+    this.#endWriteback()
+    if (this.#file.closeBlocking === undefined || !this.#isIdle || this.#view.io.watchdog.stalled)
+      this.close(() => undefined)
+    else this.#file.closeBlocking()
+  }
+
+  get #isIdle(): boolean {
+    return this.#calls === 0 && this.syncs.isIdle
+  }
+
+  #responsive(): File {
+    this.#view.io.watchdog.checkResponsive(this.path)
+    return this.#file
+  }
+
+  #read(ioClass: IoClass, at: number, into: Uint8Array, done: Done<number>): void {
+    for (const output of this.#view.outputs)
+      if (output.isDue(ioClass)) return output.awaitWriteback(() => this.#read(ioClass, at, into, done))
+    const continued = this.#cached.findIndex(({ from, to }) => from <= at && at <= to && into.length <= 2 * (to - from))
+    if (continued >= 0) this.#cached.splice(continued, 1)
+    this.#readPieces(continued >= 0 ? 'cached' : ioClass, at, into, done)
+  }
+
+  /** Each piece goes to the end of the queue, so that readers take turns. */
+  #readPieces(ioClass: IoClass, at: number, into: Uint8Array, done: Done<number>): void {
+    const { io } = this.#view
+    const { clock } = io.world
+    let filled = 0
+    let tookUs = 0
+    const readPiece = (): void => {
+      const piece = into.subarray(filled, filled + io.shares.piece(ioClass, into.length - filled))
+      const run = (ended: Done<number>): void => {
+        tookUs -= clock.monotonicUs()
+        this.#file.read(at + filled, piece, ended)
+      }
+      const wasRead: Done<number> = (error, count) => {
+        if (error !== null) return done(error, 0)
+        tookUs += clock.monotonicUs()
+        filled += count
+        if (count === piece.length && filled < into.length) return readPiece()
+        if (tookUs < CACHED_READ_US && this.#cached.push({ from: at, to: at + filled }) > CACHED_RANGES)
+          this.#cached.shift()
+        done(null, filled)
+      }
+      io.run({ ioClass, path: this.path, bytes: () => piece.length, run, done: wasRead })
+    }
+    readPiece()
+  }
+
+  #keepOpen<T>(done: Done<T>): Done<T> {
+    this.#calls++
+    return (error, value) => {
+      this.#calls--
+      this.#closeIfIdle()
+      done(error, value)
+    }
+  }
+
+  #endWriteback(): void {
+    this.#view.outputs.delete(this.syncs)
+    this.syncs.end()
+  }
+
+  #closeIfIdle(): void {
+    if (this.#closing.length === 0 || !this.#isIdle) return
+    const run = (ended: Done<void>): void => this.#file.close(ended)
+    for (const done of this.#closing.splice(0))
+      this.#view.io.run({ ioClass: 'close', path: this.path, bytes: NO_BYTES, run, done })
+  }
+}
+
+/** Narrows the type of a file that was opened on the disk of a log directory. */
+export function scheduled(file: File): ScheduledFile {
+  assert(file instanceof ScheduledFile, 'a file bypasses the I/O scheduler')
+  return file
+}

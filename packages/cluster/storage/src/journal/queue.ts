@@ -1,0 +1,166 @@
+import { LIMITS } from '@millrace/base'
+import { groupCount, type JournaledLog, NO_PAYLOAD, type PendingEntry } from './group.ts'
+
+/** An entry counts as at least this much when the logs take turns. */
+const MIN_TURN_BYTES = 256
+
+/** The waiting entries of one partition. A log and its successor share it, because a replay relies on their order. */
+interface Lane {
+  readonly name: string
+  entries: number
+  /** The bytes of their batches. */
+  bytes: number
+  /** The sequence of its last entry whose batches are synced in their segment. */
+  syncedSequence: number
+  /** Whether the entries after that one wait for a sync of their segment. */
+  isHeld: boolean
+}
+
+interface Waiting {
+  entry: PendingEntry
+  readonly lane: Lane
+  /** Its position among all entries that were added, from 1 on. */
+  readonly sequence: number
+}
+
+/**
+ * Owns the entries that wait for the journal, and decides which of them share the next write. The entries of a
+ * partition keep their order, and those of different partitions may overtake each other. It does no I/O.
+ */
+export class JournalQueue {
+  /** In the order of their arrival. */
+  #waiting: Waiting[] = []
+  readonly #lanes = new Map<string, Lane>()
+  readonly #names = new WeakMap<Uint8Array, string>()
+  #added = 0
+
+  /** The number of entries that were ever added. */
+  get added(): number {
+    return this.#added
+  }
+
+  /** All entries up to this number have left the queue. */
+  get taken(): number {
+    return (this.#waiting[0]?.sequence ?? this.#added + 1) - 1
+  }
+
+  get isEmpty(): boolean {
+    return this.#waiting.length === 0
+  }
+
+  get entries(): PendingEntry[] {
+    return this.#waiting.map(({ entry }) => entry)
+  }
+
+  get partitionCount(): number {
+    return this.#lanes.size
+  }
+
+  /** The bytes of the log's batches that the journal would have to write. */
+  bytesOf(log: JournaledLog): number {
+    return this.#laneOf(log)?.bytes ?? 0
+  }
+
+  /** Whether the log should begin to sync its appends in their segment. */
+  isLarge(log: JournaledLog): boolean {
+    const lane = this.#laneOf(log)
+    return lane !== undefined && !lane.isHeld && lane.bytes >= LIMITS.largeAppendBytes
+  }
+
+  add(entry: PendingEntry): void {
+    const name = this.#nameOf(entry.key)
+    let lane = this.#lanes.get(name)
+    if (lane === undefined)
+      this.#lanes.set(name, (lane = { name, entries: 0, bytes: 0, syncedSequence: 0, isHeld: false }))
+    lane.entries++
+    lane.bytes += entry.bytes
+    this.#waiting.push({ entry, lane, sequence: ++this.#added })
+  }
+
+  /** Keeps the entries of a large log out of the groups until `release`, except for those that are synced already. */
+  hold(log: JournaledLog): void {
+    ;(this.#laneOf(log) as Lane).isHeld = true
+  }
+
+  release(log: JournaledLog): void {
+    ;(this.#laneOf(log) as Lane).isHeld = false
+  }
+
+  /** Removes the batches from the log's entries up to the sequence `until`. Returns these entries as they were. */
+  dropBatches(log: JournaledLog, until: number): PendingEntry[] {
+    const dropped: PendingEntry[] = []
+    for (const waiting of this.#waiting) {
+      const { entry, lane, sequence } = waiting
+      if (sequence > until) break
+      if (entry.log !== log) continue
+      dropped.push(entry)
+      waiting.entry = { ...entry, ...NO_PAYLOAD }
+      lane.bytes -= entry.bytes
+      lane.syncedSequence = sequence
+    }
+    return dropped
+  }
+
+  /** Removes the entries of the next group; none if all are held. `fit` returns how many of the bytes it may have. */
+  take(fit: (bytes: number) => number): PendingEntry[] {
+    const ready = this.#waiting.filter(({ lane, sequence }) => !lane.isHeld || sequence <= lane.syncedSequence)
+    const bytes = totalBytes(ready)
+    const maxBytes = fit(Math.min(bytes, LIMITS.journalGroupBytes))
+    const group = bytes <= maxBytes && ready.length <= LIMITS.journalGroupEntries ? ready : takeTurns(ready, maxBytes)
+    if (group.length === this.#waiting.length) this.#waiting = []
+    else {
+      const taken = new Set(group)
+      this.#waiting = this.#waiting.filter((waiting) => !taken.has(waiting))
+    }
+    return group.map(({ entry, lane }) => {
+      lane.bytes -= entry.bytes
+      if (--lane.entries === 0) this.#lanes.delete(lane.name)
+      return entry
+    })
+  }
+
+  clear(): void {
+    this.#waiting = []
+    this.#lanes.clear()
+  }
+
+  #laneOf(log: JournaledLog): Lane | undefined {
+    return this.#lanes.get(this.#nameOf(log.journalKey))
+  }
+
+  #nameOf(key: Uint8Array): string {
+    let name = this.#names.get(key)
+    if (name === undefined) this.#names.set(key, (name = String.fromCharCode(...key)))
+    return name
+  }
+}
+
+/**
+ * Fills half of a group with the oldest entries, so that none starves. The other half goes to the entries that have
+ * the fewest bytes of their own partition before their end, so that a small append does not wait for a backlog.
+ */
+function takeTurns(ready: readonly Waiting[], maxBytes: number): Waiting[] {
+  const maxEntries = LIMITS.journalGroupEntries
+  const oldest = groupCount(ready, { entries: Math.ceil(maxEntries / 2), bytes: maxBytes / 2 })
+  const group = ready.slice(0, oldest)
+  let freeBytes = Math.max(maxBytes - totalBytes(group), maxBytes / 2)
+  const ranks = new Map<Lane, number>()
+  const candidates: { readonly waiting: Waiting; readonly rank: number }[] = []
+  for (const waiting of ready.slice(oldest)) {
+    const { entry, lane } = waiting
+    // An incomplete entry waits until it is among the oldest, where it stays together with those that complete it.
+    const rank = entry.isIncomplete === true ? Infinity : (ranks.get(lane) ?? 0) + Math.max(entry.bytes, MIN_TURN_BYTES)
+    ranks.set(lane, rank)
+    if (rank <= freeBytes + maxEntries * MIN_TURN_BYTES) candidates.push({ waiting, rank })
+  }
+  for (const { waiting } of candidates.sort((a, b) => a.rank - b.rank)) {
+    freeBytes -= waiting.entry.bytes
+    if (freeBytes < 0 || group.length >= maxEntries) break
+    group.push(waiting)
+  }
+  return group.sort((a, b) => a.sequence - b.sequence)
+}
+
+function totalBytes(entries: readonly Waiting[]): number {
+  return entries.reduce((sum, { entry }) => sum + entry.bytes, 0)
+}
