@@ -41,7 +41,7 @@ export class Turn {
 
 /** The batches that a replica has staged, as leader or as follower. */
 interface StagedAppends {
-  write(): void
+  writeAdmitted(): void
 }
 
 interface DelayedAppends {
@@ -70,7 +70,7 @@ export class PendingReplicas {
     this.schedule()
   }
 
-  /** The disk does not keep up, so the batches of this leader wait until `resume`. */
+  /** The disk does not keep up, so the batches of this replica wait until `resume`. */
   delay(appends: DelayedAppends): void {
     this.delayed.add(appends)
   }
@@ -94,14 +94,14 @@ export class PendingReplicas {
     this.schedule()
   }
 
-  /** Writes all batches of this turn, with one write for each partition. */
+  /** Writes the batches of this turn, as far as their logs admit them. */
   write(): void {
     const { replicated, produced } = this
     if (replicated.length + produced.length === 0) return
     this.replicated = []
     this.produced = []
-    for (const appends of replicated) appends.write()
-    for (const appends of produced) appends.write()
+    for (const appends of replicated) appends.writeAdmitted()
+    for (const appends of produced) appends.writeAdmitted()
   }
 
   /** Notifies the watchers of the replicas that changed. */

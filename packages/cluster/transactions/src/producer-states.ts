@@ -130,22 +130,26 @@ export class ProducerStates {
     if (producerId === -1) return ACCEPTED
     const refusal = invalidHeader(batch, origin)
     if (refusal !== null) return refusal
+    const table = this.stagedTable.rowOf(producerId) >= 0 ? this.stagedTable : this.table
+    const row = table.rowOf(producerId)
+    const result =
+      row < 0
+        ? checkNewProducer(batch, origin, unknownProducers)
+        : checkKnownProducer(table, row, batch, origin, unknownProducers)
+    if (result === ACCEPTED) this.accept(batch)
+    return result
+  }
+
+  /** Stages a producer's batch without a check. After a partial write, call `dropStaged` and then this for the rest. */
+  accept(batch: ProducerBatch): void {
+    const { producerId } = batch
     let row = this.stagedTable.rowOf(producerId)
-    if (row >= 0) {
-      const result = checkKnownProducer(this.stagedTable, row, batch, origin, unknownProducers)
-      if (result !== ACCEPTED) return result
-    } else {
+    if (row < 0) {
       const known = this.table.rowOf(producerId)
-      const result =
-        known < 0
-          ? checkNewProducer(batch, origin, unknownProducers)
-          : checkKnownProducer(this.table, known, batch, origin, unknownProducers)
-      if (result !== ACCEPTED) return result
       row = known < 0 ? this.stagedTable.addBlank(producerId) : this.stagedTable.addCopy(this.table, known)
     }
     stage(this.stagedTable, row, batch)
     this.staged++
-    return ACCEPTED
   }
 
   /** Whether the log has a batch of the producer whose state is still kept. A marker does not count. */

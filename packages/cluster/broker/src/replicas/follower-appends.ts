@@ -1,10 +1,11 @@
 import { ErrorCode, type World, assert } from '@millrace/base'
-import { lastOffsetDelta, recordCount } from '@millrace/records'
+import { lastOffsetDelta, leaderEpoch, nextOffset, recordCount } from '@millrace/records'
 import type { PartitionInput } from '@millrace/replication'
 import type { AppendMessage, TypeOf } from '@millrace/rpc'
 import type { BrokerCounters } from '../metrics.ts'
 import type { PartitionLogger } from '../partition-logger.ts'
 import type { PendingReplicas } from '../turn.ts'
+import { admittedCount } from './admitted-batches.ts'
 import { checkReplicatedBatches } from './batch-check.ts'
 import type { GuardedLog } from './guarded-log.ts'
 import { logProducers } from './replica-producers.ts'
@@ -120,14 +121,35 @@ export class FollowerAppends {
     return null
   }
 
-  /** Writes what is staged, unless the state machine finds that it does not continue this log. */
-  write(): void {
-    const { replica, deps, staged } = this
-    if (staged !== null && !this.log.appendsBlocked && this.mayWrite(staged))
-      this.log.adoptCompaction(staged.compactedEnd, staged.from.leaderEpoch)
+  /** Adds the leader's offsets to the batches that were sent before them. Returns false if none of those is staged. */
+  stageProgress(leader: number, progress: Pick<Append, 'session' | 'highWatermark' | 'logStart'>): boolean {
+    const { staged } = this
+    if (staged?.from.leader !== leader || staged.from.session !== progress.session) return false
+    staged.highWatermark = progress.highWatermark
+    staged.logStart = progress.logStart
+    return true
+  }
+
+  /** Writes as many of the staged batches as the log admits. The leader's window limits those that wait. */
+  writeAdmitted(): void {
+    while (this.staged !== null && !this.log.appendsBlocked) {
+      const { batches, bytes } = this.staged
+      if (bytes === 0 || !this.mayWrite(this.staged)) return this.write()
+      const count = admittedCount(this.replica.log, batches, bytes)
+      if (count === 0) return this.deps.pending.delay(this)
+      this.write(count)
+    }
+  }
+
+  /** Writes the first `count` staged batches, unless the state machine finds that they do not continue this log. */
+  write(count = Infinity): void {
+    const { replica, deps, staged: all } = this
+    if (all !== null && !this.log.appendsBlocked && this.mayWrite(all))
+      this.log.adoptCompaction(all.compactedEnd, all.from.leaderEpoch)
     if (this.log.appendsBlocked) return
     this.staged = null
-    if (staged === null || replica.outOfService !== ErrorCode.NONE) return
+    if (all === null || replica.outOfService !== ErrorCode.NONE) return
+    const [staged, rest] = split(all, count)
     const { baseOffset, lastEpoch, highWatermark, logStart, batches, bytes } = staged
     const { leader, session } = staged.from
     if (this.mayWrite(staged)) {
@@ -136,6 +158,7 @@ export class FollowerAppends {
       assert(replica.log.endOffset === staged.endOffset, 'the log does not end with the replicated batches')
       deps.counters.followerAppends++
       deps.counters.followerBytes += bytes
+      this.staged = rest
     }
     const { endOffset } = replica.log
     const message = { kind: 'append', session, baseOffset, endOffset, lastEpoch, highWatermark, logStart } as const
@@ -183,6 +206,19 @@ export class FollowerAppends {
   resume(): void {
     if (this.staged !== null) this.deps.pending.addReplicated(this)
   }
+}
+
+/** Returns the first `count` batches as if they had been sent alone, and the others if there are any. */
+function split(all: StagedAppend, count: number): [StagedAppend, StagedAppend | null] {
+  if (count >= all.batches.length) return [all, null]
+  const batches = all.batches.slice(0, count)
+  const last = batches.at(-1) as Uint8Array
+  const bytes = batches.reduce((sum, batch) => sum + batch.length, 0)
+  const endOffset = nextOffset(last, 0)
+  return [
+    { ...all, batches, bytes, endOffset, lastEpoch: leaderEpoch(last, 0), logStart: Math.min(all.logStart, endOffset) },
+    { ...all, batches: all.batches.slice(count), bytes: all.bytes - bytes, baseOffset: endOffset },
+  ]
 }
 
 function hasOffsetGaps(batch: Uint8Array): boolean {

@@ -3,11 +3,12 @@ import type { BatchOrigin, ProducerCheckResult } from '@millrace/transactions'
 import type { BrokerCounters } from '../metrics.ts'
 import type { PendingReplicas } from '../turn.ts'
 import type { ProducedBatches } from '../types.ts'
+import { admittedCount } from './admitted-batches.ts'
 import type { GuardedLog } from './guarded-log.ts'
 import { type AppendCallback, type AppendResponses, type OffsetAssignment, ProduceQueue } from './produce-queue.ts'
 import type { LeaderReplica } from './replica-state.ts'
 
-/** How long batches wait for a disk that does not keep up. By then their clients have timed out, and may retry. */
+/** How long batches wait for a disk that takes none of them. By then their clients have timed out, and may retry. */
 const MAX_WAIT_US = 30_000_000
 
 export interface LeaderAppendsDeps {
@@ -32,8 +33,8 @@ export class LeaderAppends implements ProducedBatches {
   private readonly deps: LeaderAppendsDeps
   private readonly log: GuardedLog
   private readonly queue: ProduceQueue
-  /** Callers of `awaitDrain`. */
-  private waiting: (() => void)[] = []
+  /** The callers of `awaitDrain`, each with the number of staged batches that it waits for. */
+  private waiting: { count: number; readonly done: () => void }[] = []
   /** Runs while staged batches wait for the disk. */
   private timer: Timer | null = null
 
@@ -125,16 +126,27 @@ export class LeaderAppends implements ProducedBatches {
     queue.completeUpTo(highWatermark, enoughReplicas, logStart)
   }
 
-  /** Writes what is staged, then has it sent to the followers, and acknowledges acks=1. */
-  write(): void {
+  /** Writes as many of the staged batches as the log admits. The others wait for the disk. */
+  writeAdmitted(): void {
+    const { queue } = this
+    const { log } = this.replica
+    while (queue.stagedCount > 0 && !this.log.appendsBlocked) {
+      // During a truncation, a crash would lose records that are acknowledged with acks=1.
+      const count = log.truncating ? 0 : admittedCount(log, queue.stagedBatches, queue.stagedBytes)
+      if (count === 0) return this.delay()
+      this.write(count)
+    }
+  }
+
+  /** Writes the first staged batches, then has them sent to the followers, and acknowledges acks=1. */
+  private write(count: number): void {
     const { queue, replica, deps } = this
-    if (queue.stagedCount === 0 || this.log.appendsBlocked) return
-    if (this.mustWait) return this.delay()
     const error = replica.leaderError()
     if (error !== ErrorCode.NONE) return this.failStaged(error)
     const { log, machine, settings } = replica
     const nowMs = deps.world.clock.wallMs()
     const assignment: OffsetAssignment = {
+      count,
       baseOffset: log.endOffset,
       leaderEpoch: machine.leaderEpoch,
       logAppendTimeMs: settings.logAppendTime ? nowMs : -1,
@@ -149,18 +161,16 @@ export class LeaderAppends implements ProducedBatches {
     deps.counters.producedBatches += written.batches.length
     deps.counters.producedBytes += written.bytes
     queue.written(assignment, this.replica.logStart)
-    this.drained()
+    if (queue.stagedCount > 0) replica.producers.keepStaged(queue.stagedBatches)
+    this.drained(count)
     replica.appended(endOffset)
   }
 
-  /** The disk does not keep up, or a crash would lose records that are acknowledged with acks=1 now. */
-  private get mustWait(): boolean {
-    return this.replica.directory.overloaded || this.replica.log.truncating
-  }
-
   awaitDrain(done: () => void): boolean {
-    if (this.queue.stagedCount === 0 || !this.mustWait) return false
-    this.waiting.push(done)
+    const { stagedCount: count, stagedBytes, firstStagedBytes } = this.queue
+    const { log } = this.replica
+    if (count === 0 || (!log.truncating && log.admit(firstStagedBytes, stagedBytes) >= stagedBytes)) return false
+    this.waiting.push({ count, done })
     return true
   }
 
@@ -169,15 +179,14 @@ export class LeaderAppends implements ProducedBatches {
     this.timer ??= this.deps.world.timers.after(MAX_WAIT_US, () => this.failStaged(ErrorCode.REQUEST_TIMED_OUT))
   }
 
-  /** Nothing is staged any more. */
-  private drained(): void {
-    assert(this.queue.stagedCount === 0, 'staged batches lose their deadline')
+  /** The first `count` staged batches have left the queue. */
+  private drained(count = Infinity): void {
     this.timer?.cancel()
     this.timer = null
     const { waiting } = this
     if (waiting.length === 0) return
-    this.waiting = []
-    for (const done of waiting) done()
+    this.waiting = waiting.filter((waiter) => (waiter.count -= count) > 0)
+    for (const waiter of waiting) if (waiter.count <= 0) waiter.done()
   }
 
   /**
@@ -188,7 +197,9 @@ export class LeaderAppends implements ProducedBatches {
    * 3. The commit is written after that end. The log has it, and the shard's state does not.
    */
   writeOrFailStaged(): void {
-    this.write()
+    const { directory, log } = this.replica
+    const mustWait = this.log.appendsBlocked || directory.overloaded || log.truncating
+    if (this.hasStaged && !mustWait) this.write(this.queue.stagedCount)
     if (this.queue.stagedCount > 0) this.failStaged(ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }
 

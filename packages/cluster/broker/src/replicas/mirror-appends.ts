@@ -77,6 +77,8 @@ export class MirrorAppends implements CopiedLog, LoadedLog {
     const { log, machine } = this.replica
     const error = this.appendRejection({ isAllowed: this.isLoading })
     if (error !== ErrorCode.NONE) return error
+    const bytes = batches.reduce((sum, batch) => sum + batch.length, 0)
+    if (log.admit(bytes, bytes) < bytes) return ErrorCode.REQUEST_TIMED_OUT
     const { endOffset, lastEpoch } = log
     const expected = { endOffset, lastEpoch, maxEpoch: machine.leaderEpoch, empty: log.logStart === endOffset }
     return checkReplicatedBatches(batches, expected).problem === null ? this.write(batches) : ErrorCode.CORRUPT_MESSAGE

@@ -43,6 +43,8 @@ export interface AssignedBatches {
 }
 
 export interface OffsetAssignment {
+  /** The number of staged batches, from the first one on, that are written. By default all are. */
+  readonly count?: number
   readonly baseOffset: number
   readonly leaderEpoch: number
   /** The time of the append; -1 keeps the timestamps of the producers. */
@@ -56,6 +58,7 @@ export interface OffsetAssignment {
 export class ProduceQueue {
   private readonly responses: AppendResponses
   private staged: StagedBatch[] = []
+  private bytes = 0
   private waiters: Waiter[] = []
   /** Waiters before this index are completed. */
   private head = 0
@@ -68,12 +71,25 @@ export class ProduceQueue {
     return this.staged.length
   }
 
+  get stagedBytes(): number {
+    return this.bytes
+  }
+
+  get stagedBatches(): Uint8Array[] {
+    return this.staged.map(({ batch }) => batch)
+  }
+
+  get firstStagedBytes(): number {
+    return this.staged[0]?.batch.length ?? 0
+  }
+
   get parkedCount(): number {
     return this.waiters.length - this.head
   }
 
   stage(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback): void {
     this.staged.push({ batch, acks, callback, retries: null })
+    this.bytes += batch.length
   }
 
   /** A retry of a batch that is staged: it gets the same response. */
@@ -92,13 +108,13 @@ export class ProduceQueue {
     waiters.splice(at, 0, waiter)
   }
 
-  /** Sets the offset and leader epoch of every staged batch in place. The CRC covers neither. */
+  /** Sets the offset and leader epoch of the batches in place. The CRC covers neither. */
   assignOffsets(assignment: OffsetAssignment): AssignedBatches {
     const batches: Uint8Array[] = []
     let next = assignment.baseOffset
     let bytes = 0
     let writeThrough = false
-    for (const { batch, acks, retries } of this.staged) {
+    for (const { batch, acks, retries } of this.staged.slice(0, assignment.count)) {
       setBaseOffset(batch, 0, next)
       setLeaderEpoch(batch, 0, assignment.leaderEpoch)
       if (assignment.logAppendTimeMs >= 0) setLogAppendTime(batch, 0, assignment.logAppendTimeMs)
@@ -110,18 +126,18 @@ export class ProduceQueue {
     return { batches, baseOffset: assignment.baseOffset, endOffset: next, bytes, writeThrough }
   }
 
-  /** The staged batches were written. Acknowledges acks=1; acks=all waits for the high watermark. */
+  /** The batches were written. Acknowledges acks=1; acks=all waits for the high watermark. */
   written(assignment: OffsetAssignment, logStart: number): void {
     const { logAppendTimeMs } = assignment
     let baseOffset = assignment.baseOffset
-    for (const { batch, acks, callback, retries } of this.staged) {
+    for (const { batch, acks, callback, retries } of this.staged.splice(0, assignment.count ?? Infinity)) {
+      this.bytes -= batch.length
       const endOffset = nextOffset(batch, 0)
       this.completeOrPark(acks, { callback, baseOffset, endOffset, logAppendTimeMs }, logStart)
       for (const retry of retries ?? [])
         this.completeOrPark(retry.acks, { callback: retry.callback, baseOffset, endOffset, logAppendTimeMs }, logStart)
       baseOffset = endOffset
     }
-    this.staged = []
   }
 
   private completeOrPark(acks: 0 | 1 | -1, waiter: Waiter, logStart: number): void {
@@ -152,6 +168,7 @@ export class ProduceQueue {
   failStaged(error: ErrorCode): void {
     const staged = this.staged
     this.staged = []
+    this.bytes = 0
     for (const { callback, retries } of staged) {
       this.responses.fail(callback, error)
       for (const retry of retries ?? []) this.responses.fail(retry.callback, error)

@@ -97,6 +97,12 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     this.states.dropStaged()
   }
 
+  /** Only these of the accepted batches are still to be written. A retry of another one gets its offset. */
+  keepStaged(batches: readonly Uint8Array[]): void {
+    this.states.dropStaged()
+    for (const batch of batches) if (producerId(batch, 0) !== -1) this.states.accept(this.read(batch, 0))
+  }
+
   /** The high watermark has reached `offset`, the log begins at `logStart`, and its files at `storedStart`. */
   offsetsAdvanced(offset: number, logStart: number, storedStart: number): void {
     this.states.committedUpTo(offset)

@@ -378,6 +378,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
 
   handleLeaderMessage(from: number, message: FromLeader): void {
     // Messages apply in the order in which they were sent, so earlier batches are written first.
+    if (message.kind === 'progress' && this.replicated.stageProgress(from, message)) return
     this.replicated.write()
     this.step({ kind: 'fromLeader', from, message })
   }

@@ -230,8 +230,13 @@ class PendingProduce extends Deadline {
 
   /** Continues once no disk lags behind with the batches. Until then they hold memory, which applies backpressure to their producers. */
   private whenWritten(proceed: () => void): void {
-    const again = (): void => this.exchange.connection.guard(() => this.whenWritten(proceed))
-    if (!this.replicas.some((replica) => replica?.produced.awaitDrain(again) === true)) proceed()
+    // Each replica is asked only once, because other producers may keep its queue from ever being empty.
+    let waits = 0
+    const drained = (): void => {
+      if (--waits === 0) this.exchange.connection.guard(proceed)
+    }
+    for (const replica of this.replicas) if (replica?.produced.awaitDrain(drained) === true) waits++
+    if (waits === 0) proceed()
   }
 
   private submit(replica: Replica, batch: Uint8Array, callback: AppendCallback): void {

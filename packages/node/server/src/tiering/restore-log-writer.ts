@@ -5,7 +5,8 @@ import type { Bucket } from '@millrace/tiering'
 
 const BYTES_PER_APPEND = 2 ** 20
 const MAX_GAP_OFFSETS = 2 ** 30
-const BUSY_DISK_MS = 5
+/** The usual wait is for one sync of the log, which takes a few milliseconds. */
+const BUSY_DISK_MS = 2
 
 /**
  * Appends saved batches to a partition that this broker leads. Every leader writes the same batches, so each replica has a prefix of them, and

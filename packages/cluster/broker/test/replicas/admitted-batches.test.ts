@@ -1,0 +1,60 @@
+import { ErrorCode, overrideLimits } from '@millrace/base'
+import { beforeEach, describe, expect, it } from 'vitest'
+import { batchOf } from '../cluster.ts'
+import { VirtualCluster } from '../virtual-cluster.ts'
+
+const SLOW_SEGMENTS = { affects: (path: string) => path.includes('/t-0/'), extraUs: 100_000 }
+
+beforeEach(() => {
+  const limits = overrideLimits({ ioWindowBytes: 4096, largeAppendBytes: 2000, delayedBytesPerLog: 1 })
+  return () => limits[Symbol.dispose]()
+})
+
+/** The last of the brokers syncs partition 0 slowly. `offsets` gets the offset of each acknowledged batch. */
+async function started(brokers: readonly number[]) {
+  const cluster = new VirtualCluster('admitted', brokers.length)
+  await cluster.topic('t', [brokers, brokers])
+  for (const partition of [0, 1]) await cluster.produce(1, 't', partition)
+  cluster.setPersistentFault(brokers.length, SLOW_SEGMENTS)
+  const leader = cluster.named(1, 't')
+  const offsets: number[] = []
+  const send = (...sequences: number[]): void => {
+    for (const baseSequence of sequences) {
+      const batch = batchOf(['x'.repeat(4000)], undefined, { producerId: 7, producerEpoch: 0, baseSequence })
+      leader.produced.append(batch, -1, (_, offset) => offsets.push(offset))
+    }
+  }
+  return { cluster, leader, offsets, send }
+}
+
+describe('while a log admits only some of its staged batches', () => {
+  it('retries of written and of waiting batches get their first offsets', async () => {
+    const { cluster, leader, offsets, send } = await started([1])
+    send(0, 1, 2, 3, 4)
+    await cluster.pass(50)
+    expect(leader.log.endOffset).toBe(3)
+    send(0, 1, 2, 3, 4)
+    await cluster.pass(1000)
+    expect([offsets.sort((a, b) => a - b), leader.log.endOffset]).toEqual([[1, 1, 2, 2, 3, 3, 4, 4, 5, 5], 6])
+  })
+
+  it('a request does not wait for batches that were staged after its own', async () => {
+    const { cluster, leader, send } = await started([1])
+    let releasedAt = -1
+    send(0, 1, 2)
+    expect(leader.produced.awaitDrain(() => (releasedAt = leader.log.endOffset))).toBe(true)
+    send(3, 4, 5)
+    await cluster.pass(1000)
+    expect(releasedAt).toBe(4)
+  })
+
+  it('a follower acknowledges other partitions, and later writes the rest', async () => {
+    const { cluster, offsets, send } = await started([1, 2])
+    const follower = cluster.named(2, 't')
+    send(0, 1, 2, 3, 4, 5, 6, 7)
+    await cluster.pass(50)
+    expect([await cluster.produce(1, 't', 1), follower.replicated.hasStaged]).toEqual([ErrorCode.NONE, true])
+    await cluster.pass(2000)
+    expect([offsets, follower.machine.highWatermark]).toEqual([[1, 2, 3, 4, 5, 6, 7, 8], 9])
+  })
+})
