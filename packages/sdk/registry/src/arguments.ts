@@ -16,6 +16,11 @@ export interface JsonTextOptions extends SchemaFormatOptions, Pick<AvroOptions, 
   readonly type?: SchemaType
   /** The message of a Protobuf schema, as for `protobuf()`. */
   readonly message?: string
+  /**
+   * Whether decoding runs the regular expressions of a JSON schema, which can take exponential time. With false, the
+   * validation of a record ends at its first pattern, and the record is accepted. Encoding always runs them. Default true.
+   */
+  readonly checkPatterns?: boolean
 }
 
 const { flag, listOf, numberAtLeast, objectOf, oneOf, optional, text, recordOf, integerAtLeast } = argument
@@ -129,6 +134,7 @@ export const JSON_TEXT_OPTIONS = objectOf<JsonTextOptions>(
     type: optional(oneOf('AVRO', 'PROTOBUF', 'JSON')),
     message: optional(text),
     bytesWithLength: optional(flag),
+    checkPatterns: optional(flag),
   },
   { instead },
 )

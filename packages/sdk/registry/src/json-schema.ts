@@ -12,21 +12,23 @@ import { PREFIX_BYTES, writePrefix } from './wire-format.ts'
 const MAX_PROBLEMS = 5
 const FORMATS_OF_DRAFT_4: FormatName[] = ['email', 'hostname', 'ipv4', 'ipv6', 'uri']
 
-export async function loadJsonSchema<T>(): Promise<SchemaLanguage<T>> {
+export async function loadJsonSchema<T>({ checkPatterns = true }: { readonly checkPatterns?: boolean } = {}): Promise<
+  SchemaLanguage<T>
+> {
   const [{ Ajv }, { Ajv2019 }, { Ajv2020 }, { default: formats }] = await Promise.all([
     import('ajv'),
     import('ajv/dist/2019.js'),
     import('ajv/dist/2020.js'),
     import('ajv-formats'),
   ])
-  const compile = (schema: Schema): ValidateFunction => {
+  const compile = (schema: Schema, engine: typeof skippedRegExp = regExp): ValidateFunction => {
     const { schema: main, draft } = knownDraft(parseJson(schema))
     const Dialect = draft === '2020' ? Ajv2020 : draft === '2019' ? Ajv2019 : Ajv
     const ajv: Ajv = new Dialect({
       strict: false,
       logger: false,
       validateSchema: false,
-      code: { regExp },
+      code: { regExp: engine },
     })
     // Since draft 6 this keyword has no meaning, and ajv would reject it.
     ajv.removeKeyword('id')
@@ -55,7 +57,7 @@ export async function loadJsonSchema<T>(): Promise<SchemaLanguage<T>> {
     encoder: (schema, id) => encoder(compile(schema), id),
     decoder: (writer, reader) => {
       try {
-        return decoder(compile(reader ?? writer))
+        return decoder(compile(reader ?? writer, checkPatterns ? regExp : skippedRegExp))
       } catch (error) {
         if (reader !== null) throw error
         // Registries accept schemas that cannot be compiled. Their records are JSON nevertheless.
@@ -74,6 +76,18 @@ function regExp(pattern: string, flags: string): RegExp {
   }
 }
 regExp.code = 'regExp'
+
+const PATTERN_SKIPPED = new Error('the validation has reached a pattern')
+
+/** Ends the validation. No result can be assumed instead, because under `not` or `oneOf` it would reject valid records. */
+function skippedRegExp(_pattern: string, _flags: string): Pick<RegExp, 'test'> {
+  return {
+    test() {
+      throw PATTERN_SKIPPED
+    },
+  }
+}
+skippedRegExp.code = 'skippedRegExp'
 
 /**
  * The name of a reference is the value of `$ref`, which is relative to the `$id` of the enclosing schema. It can also be named by its own `$id`, unless that
@@ -130,7 +144,11 @@ function decoder<T>(validate: ValidateFunction | null): Decoder<T> {
   return (bytes) => {
     const text = bytes.toString('utf8', PREFIX_BYTES)
     const value: unknown = JSON.parse(text)
-    if (validate !== null && !validate(value)) throw mismatch('the record does not match the', validate)
+    try {
+      if (validate !== null && !validate(value)) throw mismatch('the record does not match the', validate)
+    } catch (error) {
+      if (error !== PATTERN_SKIPPED) throw error
+    }
     return parseExactly(text, value) as T
   }
 }

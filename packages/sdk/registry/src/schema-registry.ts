@@ -12,6 +12,7 @@ import {
 import { type AvroOptions, loadAvro } from './avro.ts'
 import type { AvroSchema, AvroValue, JsonValue } from './inferred-types.ts'
 import { loadJsonSchema } from './json-schema.ts'
+import type { ExactOptions } from './json-text/json-text.ts'
 import { loadProtobuf, type ProtobufOptions } from './protobuf.ts'
 import { RegistryAdmin } from './registry-admin.ts'
 import { RegistryHttp } from './registry-http.ts'
@@ -82,11 +83,11 @@ export class SchemaRegistry {
   }
 
   private exactFormat<T>(
-    { type, message, bytesWithLength = false, ...format }: JsonTextOptions,
-    loader: () => Promise<(type: SchemaType, options: AvroOptions & ProtobufOptions) => Promise<SchemaLanguage<T>>>,
+    { type, message, bytesWithLength = false, checkPatterns = true, ...format }: JsonTextOptions,
+    loader: () => Promise<(type: SchemaType, options: ExactOptions) => Promise<SchemaLanguage<T>>>,
   ): Format<T> {
     const load = async (type: SchemaType): Promise<SchemaLanguage<T>> =>
-      (await loader())(type, { bytesWithLength, ...(message !== undefined && { message }) })
+      (await loader())(type, { bytesWithLength, checkPatterns, ...(message !== undefined && { message }) })
     return new SchemaFormat(this.schemas, type ?? null, this.withStrategy(format), load)
   }
 

@@ -53,6 +53,23 @@ test('a record is checked against the given schema, else against its own', async
   )
 })
 
+test.each([
+  { properties: { name: { pattern: '^([a-z]+ ?)*$' } } },
+  { properties: { name: { not: { pattern: '^([a-z]+ ?)*$' } } } },
+  { patternProperties: { '^([a-z]+ ?)*$': { type: 'number' } }, additionalProperties: false },
+  { propertyNames: { pattern: '^([a-z]+ ?)*$' } },
+])('without checkPatterns, decoding runs no pattern of %j', async (keywords) => {
+  await using server = await FakeRegistry.start()
+  const registry = schemaRegistry({ url: server.url })
+  const anything = registry.json<unknown>({ schema: {} })
+  const reader = registry.jsonText({ type: 'JSON', schema: { type: 'object', ...keywords }, checkPatterns: false })
+  const name = `${'a'.repeat(100)}.`
+  const value = { name, [name]: 1 }
+  expect(await decode(reader, await encode(anything, value))).toBe(JSON.stringify(value))
+  await expect(decode(reader, await encode(anything, 1))).rejects.toThrow('must be object')
+  await expect(encode(reader, '{"name":"a",".":1}').then(() => encode(reader, '{"name":"."}'))).rejects.toThrow('must')
+})
+
 /** As the .NET library NJsonSchema writes it. */
 const ofDotNet = {
   $schema: 'http://json-schema.org/draft-04/schema#',

@@ -13,16 +13,15 @@ import { exactAvroTypes } from './avro-types.ts'
 import { avroValue } from './avro-values.ts'
 import { exactProtobuf } from './protobuf-form.ts'
 
+export type ExactOptions = AvroOptions & ProtobufOptions & { readonly checkPatterns?: boolean }
+
 /** A language that writes JSON texts and reads exact values. */
 interface ExactLanguage extends Pick<SchemaLanguage<string>, 'recordName' | 'encoder'> {
   readonly decoder: SchemaLanguage<RecordValue>['decoder']
 }
 
 /** A language whose values are JSON texts. */
-export async function loadJsonText(
-  type: SchemaType,
-  options: AvroOptions & ProtobufOptions,
-): Promise<SchemaLanguage<string>> {
+export async function loadJsonText(type: SchemaType, options: ExactOptions): Promise<SchemaLanguage<string>> {
   const language = await loadExact(type, options)
   return {
     ...language,
@@ -34,10 +33,7 @@ export async function loadJsonText(
 }
 
 /** A language whose values are those of the JSON texts, with their types. */
-export async function loadValues(
-  type: SchemaType,
-  options: AvroOptions & ProtobufOptions,
-): Promise<SchemaLanguage<RecordValue>> {
+export async function loadValues(type: SchemaType, options: ExactOptions): Promise<SchemaLanguage<RecordValue>> {
   const language = await loadExact(type, options)
   return {
     ...language,
@@ -48,8 +44,10 @@ export async function loadValues(
   }
 }
 
-function loadExact(type: SchemaType, options: AvroOptions & ProtobufOptions): Promise<ExactLanguage> {
-  return { AVRO: () => exactAvro(options), PROTOBUF: () => exactMessages(options), JSON: exactJson }[type]()
+function loadExact(type: SchemaType, options: ExactOptions): Promise<ExactLanguage> {
+  return { AVRO: () => exactAvro(options), PROTOBUF: () => exactMessages(options), JSON: () => exactJson(options) }[
+    type
+  ]()
 }
 
 async function exactAvro({ bytesWithLength = false }: AvroOptions): Promise<ExactLanguage> {
@@ -86,8 +84,8 @@ async function exactMessages(options: ProtobufOptions): Promise<ExactLanguage> {
 }
 
 /** The regular format validates the value with doubles. The digits are taken from the text. */
-async function exactJson(): Promise<ExactLanguage> {
-  const language = await loadJsonSchema<unknown>()
+async function exactJson(options: ExactOptions): Promise<ExactLanguage> {
+  const language = await loadJsonSchema<unknown>(options)
   return {
     ...language,
     encoder: (schema, id) => {

@@ -60,7 +60,12 @@ export class SchemaDecoder {
     const { registry, type, bytesWithLength } = options
     this.options = options
     this.format =
-      registry?.values({ subjectNameStrategy: topicSubject, bytesWithLength, ...(type !== null && { type }) }) ?? null
+      registry?.values({
+        subjectNameStrategy: topicSubject,
+        bytesWithLength,
+        checkPatterns: false,
+        ...(type !== null && { type }),
+      }) ?? null
   }
 
   /** Loads the schemas that are missing; undefined if there are none. Rejects only if the registry is unavailable, or denies a schema. */
