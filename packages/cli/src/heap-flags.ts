@@ -20,6 +20,6 @@ export function heapFlags(command: string | undefined): readonly string[] {
 /** Node's modules that a command loads before it sets the flags. Afterwards V8 rejects Node's code cache and compiles them, which takes 100 ms longer. */
 export function preloadedBuiltins(command: string | undefined): readonly string[] {
   const ofClients = ['child_process', 'crypto', 'tls', 'zlib']
-  const isServer = command === 'server' || command === 'dev' || command === 'connect'
+  const isServer = ['server', 'dev', 'connect', '--service-process'].includes(command ?? '')
   return isServer ? [...ofClients, 'assert', 'dns', 'http2', 'perf_hooks', 'worker_threads'] : ofClients
 }

@@ -17,5 +17,6 @@ const { heapFlags, preloadedBuiltins } = await import('./heap-flags.ts')
 for (const name of preloadedBuiltins(process.argv[2])) process.getBuiltinModule(name)
 for (const flag of heapFlags(process.argv[2])) setFlagsFromString(flag)
 
-const { runCommandLine } = await import('./command-line.ts')
-await runCommandLine(process.argv)
+// A node starts its service process with this file, too, so that every kind of installation has it.
+if (process.argv[2] === '--service-process') (await import('./services/program.ts')).runServiceProcess()
+else await (await import('./command-line.ts')).runCommandLine(process.argv)

@@ -8,7 +8,8 @@ import { injectFaults, jsonReporter, type Reporter, RideCompany, TextReporter } 
 import { withClient } from '../connect.ts'
 import type { DevCluster, DevOptions } from '../dev/cluster.ts'
 import { allocatePorts } from '../dev/free-ports.ts'
-import { withConsole } from '../dev/embedded-console.ts'
+import { devSupervisor, withConsole } from '../dev/embedded-console.ts'
+import { devShare } from '../memory.ts'
 import { startProcesses } from '../dev/processes.ts'
 import { UsageError } from '../failure.ts'
 import { box, print, printJson, watchReader } from '../output.ts'
@@ -92,7 +93,10 @@ async function startCluster({ port }: DemoOptions): Promise<DemoCluster> {
   const bootstrap = ports.map(({ client }) => `127.0.0.1:${client}`)
   return {
     connection: { bootstrap },
-    own: withConsole(await startProcesses(options, ports), { bootstrap, verbose: false }),
+    own: withConsole(await startProcesses(options, ports), {
+      bootstrap,
+      supervisor: devSupervisor({ limitBytes: devShare(ports.length), users: { consoles: 1 } }),
+    }),
   }
 }
 

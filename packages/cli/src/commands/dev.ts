@@ -6,7 +6,7 @@ import { announce } from '../dev/announcement.ts'
 import { type DevCluster, type DevOptions, type NodePorts, ownUrl } from '../dev/cluster.ts'
 import { devNodes, type DevNodes } from '../dev/listeners.ts'
 import { MAX_NODES, nodesWithData, untilNodesEnded } from '../dev/node-files.ts'
-import { withConsole } from '../dev/embedded-console.ts'
+import { devSupervisor, withConsole } from '../dev/embedded-console.ts'
 import { registryAt } from '../dev/own-registry.ts'
 import { UsageError } from '../failure.ts'
 import { devShare, fitInto } from '../memory.ts'
@@ -49,7 +49,9 @@ export async function dev(options: DevOptions): Promise<void> {
   const topics = [...declared, ...(await createTopics(layout.local, others))]
   const worker = (await cluster.startWorker?.()) ?? null
   const registryPort = layout.nodes[0]?.registry ?? null
-  const registry = registryPort === null ? null : await registryAt(ownUrl(options.host, registryPort), clusterId)
+  const url = registryPort === null ? null : ownUrl(options.host, registryPort)
+  // A request would wait for the service process to start.
+  const registry = url === null || (await cluster.hasRegistry?.()) ? url : await registryAt(url, clusterId)
   const target = {
     connection: { bootstrap: layout.local },
     registry: registry ?? undefined,
@@ -118,14 +120,19 @@ async function start(options: DevOptions, { nodes, local }: DevNodes, worker: De
   const ports = await withVariables(nodes, options)
   const inside = Number(options.nodes === 1)
   const node = { brokers: inside, controllers: inside, logDirectories: inside, listeners: inside, registries: inside }
-  fitInto(devShare(options.nodes), { ...node, consoles: Number(options.console !== false) })
+  const memory = {
+    limitBytes: devShare(options.nodes),
+    users: { ...node, consoles: Number(options.console !== false) },
+  }
+  fitInto(memory.limitBytes, memory.users)
+  const supervisor = devSupervisor(memory, options)
   const running =
     options.nodes === 1
-      ? await (await import('../dev/in-process.ts')).startInProcess(options, ports[0] as NodePorts)
+      ? await (await import('../dev/in-process.ts')).startInProcess(options, ports[0] as NodePorts, supervisor)
       : await (await import('../dev/processes.ts')).startProcesses(options, ports)
   const common = { bootstrap: local, host: options.host, verbose: options.verbose === true }
   const port = options.consolePort ?? (options.port === 0 ? 0 : undefined)
-  const cluster = options.console === false ? running : withConsole(running, { ...common, port })
+  const cluster = options.console === false ? running : withConsole(running, { ...common, port, supervisor })
   if (worker === null) return cluster
   const { withWorker } = await import('./connect-dev.ts')
   return withWorker(cluster, { ...worker, ...common })

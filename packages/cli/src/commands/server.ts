@@ -34,7 +34,8 @@ export async function server(options: ServerOptions): Promise<void> {
   if (ignoredVariables.length > 0)
     log.warn({ variables: ignoredVariables }, 'some environment variables look like settings and are ignored')
   for (const warning of warnings) log.warn({}, warning)
-  fitInto(memoryLimit(options.memory), memoryUsers(config), log)
+  const memory = { limitBytes: memoryLimit(options.memory), users: memoryUsers(config) }
+  fitInto(memory.limitBytes, memory.users, log)
   if (config.broker) raiseOpenFiles(config)
   const started = performance.now()
   const orphaned = (): void => {
@@ -43,7 +44,12 @@ export async function server(options: ServerOptions): Promise<void> {
   const shutdown = new Shutdown(log, orphaned)
   let node: Node | null = null
   process.on('message', (message) => void (message === SHUTDOWN || respond(node, message as NodeRequest)))
-  node = await startNode(world, config, { lock: lockDirectory, isNew: options.temporary !== undefined })
+  const hasServices = config.registry !== null || config.console !== null
+  node = await startNode(world, config, {
+    lock: lockDirectory,
+    isNew: options.temporary !== undefined,
+    ...(hasServices && { supervisor: (await import('../services/launch.ts')).superviseServices(log, memory) }),
+  })
   shutdown.started(node)
   await node.ready
   if (shutdown.begun) return

@@ -91,6 +91,8 @@ export interface DevCluster {
    * opened, which is then printed.
    */
   openConsole?(registry?: string | null): Promise<string | null>
+  /** Whether the schema registry has its port. Only a node in this process can say so without a request. */
+  hasRegistry?(): Promise<boolean>
   /** Kills one node without a clean stop. Only where each node is a process. */
   killNode?(id: number): Promise<void>
   /** Starts a node that was killed, with its data. */

@@ -8,12 +8,17 @@ import {
   productionWorld,
 } from '@millrace/runtime'
 import { readNodeConfig, startNode } from '@millrace/server'
+import type { ServiceSupervisor } from '@millrace/server/services'
 import { join, resolve } from 'node:path'
 import { type DevCluster, type DevOptions, type NodePorts, properties } from './cluster.ts'
 import { withNeighbours } from './neighbours.ts'
 
 /** Runs one node in this process, with its data in memory or in the directory of --data. */
-export async function startInProcess(options: DevOptions, ports: NodePorts): Promise<DevCluster> {
+export async function startInProcess(
+  options: DevOptions,
+  ports: NodePorts,
+  supervisor: ServiceSupervisor,
+): Promise<DevCluster> {
   const dir = options.data === undefined ? null : resolve(options.data)
   const { config, problems } = readNodeConfig(
     properties(1, [ports], dir === null ? '/data' : join(dir, 'n1')),
@@ -28,9 +33,17 @@ export async function startInProcess(options: DevOptions, ports: NodePorts): Pro
   const streams = spare === undefined || isChosen ? world.streams : withNeighbours(world.streams, { port, spare })
   const node = await startNode({ ...world, streams }, config, {
     isNew: true,
+    supervisor,
     ...(dir !== null && { lock: lockDirectory }),
   })
-  return { dir, persistent: dir !== null, ready: node.ready, stop: () => node.stop(), kill: () => undefined }
+  return {
+    dir,
+    persistent: dir !== null,
+    ready: node.ready,
+    hasRegistry: () => node.services.hasRegistry(),
+    stop: () => node.stop(),
+    kill: () => undefined,
+  }
 }
 
 function inMemory(logger: LoggerOptions): World {

@@ -14,6 +14,7 @@ class LazyModule<T> {
 
 /** For what runs inside of a node and uses the cluster. */
 export const clusterModule = new LazyModule(() => import('./cluster/node-cluster.ts'))
+export const httpServicesModule = new LazyModule(() => import('./services/http-services.ts'))
 export const mirrorModule = new LazyModule(() => import('@millrace/migration'))
 export const schedulerModule = new LazyModule(() => import('@millrace/scheduler'))
 /** Cluster snapshots and restores. */

@@ -34,6 +34,7 @@ import { type ClusterEvidence, findClusterEvidence } from './metadata-log.ts'
 import { openNodeDirectories } from './node-directories.ts'
 import type { NodeConfig } from './node-config.ts'
 import { ServiceHost } from './service-host.ts'
+import type { ServiceSupervisor } from './services/supervisor.ts'
 import type { ListenerProtection } from './security/node-security.ts'
 import { openProtection, type ProtectionDeps, withPeerSecurity } from './security/protections.ts'
 
@@ -44,7 +45,7 @@ export interface Node {
   readonly controller: Controller | null
   /** Null if the settings have none. */
   readonly http: Pick<HttpEndpoint, 'read'> | null
-  readonly services: Pick<ServiceHost, 'scheduler'>
+  readonly services: Pick<ServiceHost, 'scheduler' | 'hasRegistry'>
   /** The cluster for what runs inside of this node. Rejects on a node that is only a controller. */
   openCluster(): Promise<NodeCluster>
   /** Resolves when the node serves clients; rejects if it cannot start. */
@@ -61,6 +62,8 @@ export interface StartOptions {
   readonly isNew?: boolean
   /** Opens a client of the cluster from which topics are copied. By default `migration.source.config` says how to reach it. */
   readonly openSource?: () => Promise<Client>
+  /** Runs the console and the schema registry in a process of their own. By default they run in this one. */
+  readonly supervisor?: ServiceSupervisor
 }
 
 /**
@@ -109,7 +112,7 @@ class RunningNode implements Node {
     this.nodeHttp = new NodeHttp({ world, nodeId, at: peer.advertised, answer: (path) => this.serveHttp(path) })
   }
 
-  async start({ isNew = false, openSource }: StartOptions): Promise<void> {
+  async start({ isNew = false, ...options }: StartOptions): Promise<void> {
     const { config, world } = this
     // A directory that was added to log.dirs has no id yet.
     if (this.clusterId !== null) this.learnClusterId(this.clusterId)
@@ -136,7 +139,7 @@ class RunningNode implements Node {
     // The start also ends when the node is stopped, possibly before it has caught up.
     if (broker !== null) this.ready = started(broker).then(() => (this.hasCaughtUp ? gate.open() : undefined))
     this.ready.then(
-      () => (this.hasCaughtUp ? this.startServices(openSource) : undefined),
+      () => (this.hasCaughtUp ? this.startServices(options) : undefined),
       () => undefined,
     )
   }
@@ -220,12 +223,12 @@ class RunningNode implements Node {
     return { world, authenticationFailures, image: () => (broker?.context.image ?? controller?.image) as ClusterImage }
   }
 
-  private startServices(openSource: StartOptions['openSource']): void {
+  private startServices({ openSource, supervisor }: StartOptions): void {
     const { world, broker, changed } = this
     const openCluster = (): Promise<NodeCluster> => this.openCluster()
     if (broker === null) return
     if (changed !== null && this.stopping === null) this.balancerChanges = new BalancerChanges(broker.context, changed)
-    this.services.start({ world, openCluster, changed, broker, openSource })
+    this.services.start({ world, openCluster, changed, broker, openSource, supervisor })
   }
 
   /** Most nodes have nothing inside that uses the cluster, and do not need its packages. */

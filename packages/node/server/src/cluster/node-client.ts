@@ -10,13 +10,15 @@ import {
   type SocketHandler,
 } from '@millrace/client'
 
+type HostWorld = Pick<World, 'clock' | 'timers' | 'random' | 'compute' | 'log'>
+
 /** The environment of an embedded client: it has the clock and the timers of the node, and reaches the brokers by `streams`. */
 export class NodeClientWorld implements ClientWorld {
   readonly principal: string | undefined
-  private readonly world: World
+  private readonly world: HostWorld
   private readonly streams: NodeConnector
 
-  constructor(world: World, streams: NodeConnector, principal?: string) {
+  constructor(world: HostWorld, streams: NodeConnector, principal?: string) {
     this.principal = principal
     this.world = world
     this.streams = streams

@@ -1,11 +1,11 @@
-import { formatAddress, MillraceError, type World } from '@millrace/base'
+import { formatAddress, type World } from '@millrace/base'
 import type { Broker, NodeConnector } from '@millrace/broker'
 import type { Client, ClientOptions } from '@millrace/client'
 import type { ListenerSecurity } from '@millrace/kafka-api'
 import { ANONYMOUS, type Caller } from '@millrace/security'
 import { HttpAuthenticator, type HttpProtection } from '../http/access.ts'
 import { NodeClientWorld } from './node-client.ts'
-import { readFrom } from './node-request.ts'
+import { readFromNode } from './node-request.ts'
 
 export interface NodeClusterDeps {
   readonly world: World
@@ -17,7 +17,7 @@ export interface NodeClusterDeps {
 }
 
 /**
- * Cluster access for embedded services, such as the schema registry. It uses the connections between nodes, so it needs neither a listener
+ * Cluster access for embedded services, such as the scheduler. It uses the connections between nodes, so it needs neither a listener
  * address nor credentials. The caller must close each client.
  */
 export class NodeCluster {
@@ -57,16 +57,7 @@ export class NodeCluster {
    */
   async get(node: number, path: string): Promise<string> {
     const { nodeStreams } = this.broker
-    const address = nodeStreams.addressOf(node)
-    if (address === null) throw new MillraceError('UNREACHABLE', `Node ${node} is unknown to this node.`)
-    return readFrom(nodeStreams.http, address, path).catch((error: unknown) => {
-      if (error instanceof MillraceError) throw error
-      const { message } = error as Error
-      throw new MillraceError('UNREACHABLE', `Node ${node} does not respond: ${message}`, {
-        retriable: true,
-        cause: error,
-      })
-    })
+    return readFromNode(nodeStreams.http, { node, address: nodeStreams.addressOf(node) }, path)
   }
 
   /** The clock and the timers of the node, for embedded services. */

@@ -24,8 +24,26 @@ export class NodeResponseError extends MillraceError {
   }
 }
 
-/** Reads a path of the HTTP endpoint at this address for other nodes. Rejects with a `NodeResponseError` unless the status is 200. */
-export async function readFrom(streams: NodeConnector, to: Address, path: string): Promise<string> {
+/**
+ * Reads a path of a node's HTTP endpoint at its address for other nodes. Rejects with a `NodeResponseError` unless the
+ * status is 200, and with `UNREACHABLE` if the node does not respond.
+ */
+export async function readFromNode(
+  streams: NodeConnector,
+  { node, address }: { readonly node: number; readonly address: Address | null },
+  path: string,
+): Promise<string> {
+  if (address === null) throw new MillraceError('UNREACHABLE', `Node ${node} is unknown to this node.`)
+  return readFrom(streams, address, path).catch((cause: Error) => {
+    if (cause instanceof MillraceError) throw cause
+    throw new MillraceError('UNREACHABLE', `Node ${node} does not respond: ${cause.message}`, {
+      retriable: true,
+      cause,
+    })
+  })
+}
+
+async function readFrom(streams: NodeConnector, to: Address, path: string): Promise<string> {
   const socket = connect(streams, to)
   try {
     return await new Promise<string>((resolve, reject) => {

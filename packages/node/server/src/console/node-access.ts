@@ -1,7 +1,7 @@
 import { MillraceError } from '@millrace/base'
 import type { ConsoleCluster, ConsoleAuth } from '@millrace/console'
 import { ANONYMOUS, type Caller, CLUSTER_NAME, createAuthorizer, Operation, ResourceType } from '@millrace/security'
-import type { NodeCluster } from '../cluster/node-cluster.ts'
+import type { ServiceCluster } from '../services/service-cluster.ts'
 import type { AuthenticationProblem } from '../http/access.ts'
 import type { OwnSchemas } from './own-schemas.ts'
 
@@ -16,39 +16,29 @@ const REFUSALS: Readonly<Record<AuthenticationProblem, string>> = {
 }
 
 /** The cluster access of a node's console. Users authenticate as on the Kafka listener; if it has no authentication, the console is open. */
-export function clusterFor(cluster: NodeCluster, own: OwnSchemas): ConsoleCluster {
-  const { config, image } = cluster.broker.context
+export function clusterFor(cluster: ServiceCluster, own: OwnSchemas): ConsoleCluster {
   const authenticator = createAccess(cluster, own)
   const schemas = own.as(ANYBODY)
-  const authorizer = createAuthorizer(config.properties, image.acls)
+  const authorizer = createAuthorizer(cluster.settings.authorizerProperties, cluster.acls)
   if (authenticator.kind === 'login' || authorizer === null)
     return { client: cluster.client(CLIENT), nodes: cluster, schemas, authenticator }
   const mayDescribe = (): boolean =>
     authorizer.isAllowed(ANYBODY, Operation.DESCRIBE, ResourceType.CLUSTER, CLUSTER_NAME)
   const get = async (node: number, path: string): Promise<string> => {
+    await cluster.refreshAcls()
     if (mayDescribe()) return cluster.get(node, path)
     throw new MillraceError('REQUEST_REFUSED', 'Anonymous users are not authorized to describe the cluster.')
   }
   return { client: cluster.clientAs(ANYBODY, CLIENT), nodes: { get }, schemas, authenticator }
 }
 
-function createAccess(cluster: NodeCluster, own: OwnSchemas): ConsoleAuth {
-  const { security, protection, httpAuthenticator } = cluster
-  const { authenticator } = security
-  if (authenticator === null && !protection.needsCertificate) return { kind: 'open', mayChange: false }
-  if (authenticator === null || authenticator.settings.mechanisms.every((one) => one === 'OAUTHBEARER'))
-    throw new MillraceError(
-      'CONFIG_INVALID',
-      'Users cannot log in, because the Kafka listener has no password authentication.',
-      {
-        fix: 'Enable PLAIN or SCRAM in sasl.enabled.mechanisms, or run "millrace console" on a machine of your own.',
-      },
-    )
+function createAccess(cluster: ServiceCluster, own: OwnSchemas): ConsoleAuth {
+  if (cluster.settings.authentication === 'none') return { kind: 'open', mayChange: false }
   return {
     kind: 'login',
     logIn: async ({ user, password, host, certificateSubject }) => {
       const authorization = `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`
-      const caller = await httpAuthenticator.authenticate({ host, certificateSubject, headers: { authorization } })
+      const caller = await cluster.authenticate({ host, certificateSubject, headers: { authorization } })
       if (typeof caller === 'string') return { refusal: REFUSALS[caller] }
       const schemas = { registry: own.as(caller), authorizesUser: true }
       return { user: caller.principal.name, client: cluster.clientAs(caller, CLIENT), schemas }

@@ -1,5 +1,5 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
-import { VERSION, type World } from '@millrace/base'
+import { VERSION } from '@millrace/base'
 import { type SchemaRegistry, schemaRegistry } from '@millrace/registry'
 import {
   type OpenRegistryLog,
@@ -10,8 +10,9 @@ import {
   subjectAuthorizer,
   topicLog,
 } from '@millrace/registry-server'
-import { ANONYMOUS, type Authorizer, type Caller } from '@millrace/security'
-import type { NodeCluster } from '../cluster/node-cluster.ts'
+import { ANONYMOUS, type Caller } from '@millrace/security'
+import type { ServiceCluster } from '../services/service-cluster.ts'
+import type { ServiceContext } from '../services/service.ts'
 import { LazyLog } from '../registry/lazy-log.ts'
 
 const TOPIC = '_schemas'
@@ -29,20 +30,22 @@ export interface OwnSchemas {
  * Starts a schema registry for the console of this node alone, so that the console needs neither a registry URL nor credentials. It reads its topic when a
  * page first needs a schema.
  */
-export async function openSchemas({ log }: World, cluster: NodeCluster): Promise<OwnSchemas> {
-  const { broker, clock } = cluster
+export async function openSchemas(
+  { world: { log }, node }: ServiceContext,
+  cluster: ServiceCluster,
+): Promise<OwnSchemas> {
+  const { settings, clock } = cluster
   const client = cluster.client({ clientId: 'console-schemas', retryTimeoutMs: TIMES.timeoutMs })
-  const hasTopic = (): boolean => broker.context.image.topicByName(TOPIC) !== null
+  const hasTopic = (): Promise<boolean> => node.call('hasSchemasTopic')
   const records = new ReadOnlyLog(topicLog({ ...TIMES, client, clock, topic: TOPIC, log }), hasTopic)
-  const { config, image } = broker.context
   const tokens = new CallerTokens()
-  const info = { clusterId: image.clusterId ?? '', version: VERSION }
+  const info = { clusterId: settings.clusterId, version: VERSION }
   const deps = {
     host: HOST,
     port: 0,
     info,
     log,
-    access: accessWith(tokens, subjectAuthorizer(config.properties, image.acls)),
+    access: accessWith(tokens, cluster),
   }
   try {
     const server = await startRegistry({ ...deps, topic: records.start, isPassive: true })
@@ -59,15 +62,15 @@ export async function openSchemas({ log }: World, cluster: NodeCluster): Promise
 
 /** Creates no topic: where there is none, there are no schemas. */
 class ReadOnlyLog extends LazyLog {
-  private readonly hasTopic: () => boolean
+  private readonly hasTopic: () => Promise<boolean>
 
-  constructor(open: OpenRegistryLog, hasTopic: () => boolean) {
+  constructor(open: OpenRegistryLog, hasTopic: () => Promise<boolean>) {
     super(open)
     this.hasTopic = hasTopic
   }
 
   override async current(): Promise<void> {
-    if (this.hasTopic()) await super.current()
+    if (await this.hasTopic()) await super.current()
   }
 }
 
@@ -94,11 +97,13 @@ class CallerTokens {
   }
 }
 
-function accessWith(tokens: CallerTokens, authorizer: Authorizer | null): RegistryAccess {
+function accessWith(tokens: CallerTokens, cluster: ServiceCluster): RegistryAccess {
+  const authorizer = subjectAuthorizer(cluster.settings.authorizerProperties, cluster.acls)
   return {
     authenticate: async ({ headers: { authorization = '' } }) => {
       const caller = tokens.verify(authorization.replace(/^Bearer /, ''))
       if (caller === null) throw new RestError(401, 401, 'This registry is only for the console of its node.')
+      await cluster.refreshAcls()
       return registryUser(caller, authorizer)
     },
   }

@@ -20,13 +20,13 @@ interface Connection {
 
 /** The connections of an HTTP server. Clients that are slow, or only hold connections open, cannot lock out probes. */
 export class HttpConnections {
-  private readonly world: World
+  private readonly world: Pick<World, 'timers'>
   private readonly limits: HttpLimits
   /** Those that have waited longest come first. */
   private readonly open = new Map<StreamSocket, Connection>()
   private answers = 0
 
-  constructor(world: World, limits: HttpLimits) {
+  constructor(world: Pick<World, 'timers'>, limits: HttpLimits) {
     this.world = world
     this.limits = limits
   }

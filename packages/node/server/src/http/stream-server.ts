@@ -33,12 +33,11 @@ export class StreamServer {
     })
   }
 
-  /** Accepts no further connections, and closes those that are open when `answered` resolves; at once without it. */
-  async close(answered?: Promise<void>): Promise<void> {
+  /** Accepts no further connections, and closes those that are open. */
+  async close(): Promise<void> {
     const { listener } = this
     this.listener = null
     if (listener !== null) await fromCallback<void>((done) => listener.close(done))
-    await answered
     this.deps.connections.closeAll()
   }
 }

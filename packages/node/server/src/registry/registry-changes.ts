@@ -14,7 +14,7 @@ interface Sender {
 }
 
 export interface RegistryChangesDeps {
-  readonly world: World
+  readonly world: Pick<World, 'clock'>
   readonly nodeId: number
   readonly changed: (record: ChangeRecord) => void
 }

@@ -1,0 +1,51 @@
+import { readFileSync, writeFileSync } from 'node:fs'
+import { flushCompileCache } from 'node:module'
+import { Worker } from 'node:worker_threads'
+import { basicWorld } from '@millrace/runtime/basic-world'
+import { Channel, type ChannelMessage, NODE_SERVICES, runServices } from '@millrace/server/services'
+import { fitInto } from '../memory.ts'
+import type { ServiceProcessOptions } from './launch.ts'
+
+/** The services have loaded their code after this time. */
+const LOADED_AFTER_MS = 2_000
+
+/** This runs on a thread of its own, because the main thread may be stuck when memory runs out or the node is killed. */
+const GUARD = `
+  const { maxRssBytes, parent } = process.getBuiltinModule('node:worker_threads').workerData
+  setInterval(() => {
+    const isFull = process.memoryUsage.rss() > maxRssBytes
+    if (isFull && process.ppid === parent) process.getBuiltinModule('node:fs').writeSync(2, 'out of memory')
+    if (isFull || process.ppid !== parent) process.kill(process.pid, 'SIGKILL')
+  }, 100)`
+
+/** The main function of the process that runs the console and the schema registry for its parent. */
+export function runServiceProcess(): void {
+  if (!process.connected) return
+  const { limitBytes, users, maxRssBytes } = JSON.parse(
+    process.env['SERVICE_PROCESS_OPTIONS'] ?? '',
+  ) as ServiceProcessOptions
+  fitInto(limitBytes, users)
+  raiseOomScore()
+  new Worker(GUARD, { eval: true, workerData: { maxRssBytes, parent: process.ppid }, execArgv: [], env: {} }).unref()
+  // A terminal and systemd signal all processes at once, but the node decides when its services stop.
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK']) process.on(signal, () => {})
+  process.on('disconnect', () => process.exit())
+  // Node writes the cache when a process exits, but this one is usually killed.
+  setTimeout(flushCompileCache, LOADED_AFTER_MS)
+  const channel = new Channel((message) => void process.send?.(message, () => {}))
+  runServices(channel, basicWorld(), {
+    ...NODE_SERVICES,
+    'development console': async (...args) => (await import('./dev-console.ts')).startDevConsole(...args),
+  })
+  process.on('message', (message) => channel.receive(message as ChannelMessage))
+}
+
+/** When a container runs out of memory, the OOM killer should choose a query, then this process, then the node. */
+function raiseOomScore(): void {
+  try {
+    const path = '/proc/self/oom_score_adj'
+    writeFileSync(path, String(Math.min(1000, Math.max(0, Number(readFileSync(path, 'utf8'))) + 600)))
+  } catch {
+    // Other systems have no such file.
+  }
+}

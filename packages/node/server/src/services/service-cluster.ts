@@ -1,0 +1,85 @@
+import { formatAddress } from '@millrace/base'
+import type { NodeConnector } from '@millrace/broker'
+import type { Client, ClientOptions } from '@millrace/client'
+import { type Acls, AclTable, ANONYMOUS, type Caller } from '@millrace/security'
+import { NodeClientWorld } from '../cluster/node-client.ts'
+import { readFromNode } from '../cluster/node-request.ts'
+import type { AuthenticationProblem, HttpCaller } from '../http/access.ts'
+import type { NodeSettings, Purpose } from './protocol.ts'
+import type { ServiceContext } from './service.ts'
+
+/** The counterpart of `NodeCluster` in the service process. The caller must close each client. */
+export class ServiceCluster {
+  readonly settings: NodeSettings
+  readonly clock: NodeClientWorld
+  private readonly context: ServiceContext
+  private readonly table = new AclTable()
+  private aclVersion = -1
+  private loadingAcls: Promise<void> | null = null
+
+  constructor(context: ServiceContext, settings: NodeSettings) {
+    this.context = context
+    this.settings = settings
+    this.clock = new NodeClientWorld(context.world, this.connector('kafka'))
+  }
+
+  /** A copy of the node's ACLs for topics and the cluster. Call `refreshAcls` before a request is authorized. */
+  get acls(): Acls {
+    return this.table
+  }
+
+  /** Resolves when the copy has every change that the node knew at the time of the call. */
+  async refreshAcls(): Promise<void> {
+    const version = await this.context.node.call('aclVersion')
+    while (this.aclVersion < version)
+      await (this.loadingAcls ??= this.loadAcls(version).finally(() => (this.loadingAcls = null)))
+  }
+
+  /** Lets the node authenticate a request, and refreshes the ACLs for it. */
+  async authenticate({
+    host,
+    certificateSubject,
+    headers: { authorization },
+  }: HttpCaller): Promise<Caller | AuthenticationProblem> {
+    const request = { host, certificateSubject, headers: { authorization } }
+    const [user] = await Promise.all([this.context.node.call('authenticate', request), this.refreshAcls()])
+    if (typeof user === 'string') return user
+    return { principal: user.name === null ? ANONYMOUS : { type: 'User', name: user.name }, host: user.host }
+  }
+
+  /** A client with the privileges of a node. */
+  client(options: Partial<ClientOptions>): Client {
+    return this.clock.client({ bootstrap: [formatAddress(this.settings.peerAddress)], ...options })
+  }
+
+  /** A client with the permissions and quotas of a user, whom the audit logs of all nodes name. */
+  clientAs({ principal, host }: Caller, options: Partial<ClientOptions>): Client {
+    const streams = this.connector({ name: principal === ANONYMOUS ? null : principal.name, host })
+    const world = new NodeClientWorld(this.context.world, streams, `${principal.type}:${principal.name}`)
+    return world.client({ bootstrap: [formatAddress(this.settings.peerAddress)], ...options })
+  }
+
+  /** Reads a path of a node's HTTP endpoint. */
+  async get(node: number, path: string): Promise<string> {
+    return readFromNode(
+      this.connector('http'),
+      { node, address: await this.context.node.call('addressOf', node) },
+      path,
+    )
+  }
+
+  connector(purpose: Purpose): NodeConnector {
+    return { connect: (to, handler) => this.context.connect(to, purpose, handler) }
+  }
+
+  private async loadAcls(version: number): Promise<void> {
+    const loaded = new AclTable()
+    for (;;) {
+      const page = await this.context.node.call('aclPage', this.context.name, loaded.size)
+      if (page.length === 0) break
+      for (const acl of page) loaded.add(acl)
+    }
+    this.table.copyFrom(loaded)
+    this.aclVersion = version
+  }
+}

@@ -1,0 +1,233 @@
+import {
+  type Address,
+  assert,
+  type ByteHandler,
+  type ByteStream,
+  type ByteStreams,
+  formatAddress,
+  getOrInsert,
+  type Listener,
+  MillraceError,
+  RateLimitedLog,
+  type Timer,
+  type World,
+} from '@millrace/base'
+import { fromCallback } from '../from-callback.ts'
+import { Channel, type ChannelMessage, deserializeError, type Remote } from './channel.ts'
+import type { LogMethods, NodeMethods, RunnerMethods } from './protocol.ts'
+import { type Connect, StreamRelay } from './stream-relay.ts'
+
+const SECOND_US = 1_000_000
+/** A process is killed when it has not responded for this many seconds. Loading its code may take longer. */
+const WATCHDOG_SECONDS = { running: 10, starting: 60 }
+/** The delays before consecutive restarts. The last one is repeated. */
+const BACKOFF_SECONDS = [0, 1, 2, 4, 8, 16, 30]
+/** The backoff starts again from the beginning when a process has run for this long. */
+const STABLE_SECONDS = 60
+/** This is a little more than the time that services give to the requests that have begun. */
+const STOP_TIMEOUT_US = 1.5 * SECOND_US
+
+export type RestartReason = 'unresponsive' | 'out-of-memory' | 'crashed'
+
+/** Starts a process that calls `runServices`. */
+export type LaunchServices = (events: {
+  readonly message: (message: ChannelMessage) => void
+  readonly exited: (reason: RestartReason, detail: string) => void
+}) => ServiceProcess
+
+export interface ServiceProcess {
+  send(message: ChannelMessage): void
+  /** Ends the process at once. It is missing if the services run in the node's process, which has no watchdog. */
+  readonly kill?: () => void
+}
+
+export interface ServiceDefinition {
+  /** The name under which the process knows the service. */
+  readonly name: string
+  readonly settings: () => unknown
+  /** Is called if the service cannot start. Its listeners are closed, and it is not started again. */
+  readonly failed: (error: Error) => void
+}
+
+/** What a node offers to its services. */
+export interface NodeBridge {
+  readonly methods: NodeMethods
+  readonly connect: Connect
+}
+
+interface Incarnation {
+  readonly process: ServiceProcess
+  readonly channel: Channel
+  readonly runner: Remote<RunnerMethods>
+  readonly relay: StreamRelay
+  /** The number of services that are still starting. */
+  starting: number
+  /** The watchdog counts its own ticks, so that a pause of the whole machine is not blamed on the process. */
+  ageSeconds: number
+  silentSeconds: number
+}
+
+const IGNORE: ByteHandler = { opened() {}, data() {}, drained() {}, closed() {} }
+
+/**
+ * Runs HTTP services in one process, which it starts when the first is needed, and restarts with backoff when it exits
+ * or stops responding. The listeners stay open across restarts.
+ */
+export class ServiceSupervisor {
+  readonly restarts: Record<RestartReason, number> = { unresponsive: 0, 'out-of-memory': 0, crashed: 0 }
+  /** Why the last process ended, until its successor responds. */
+  outage: string | null = null
+  private readonly world: Pick<World, 'clock' | 'timers' | 'log'>
+  private readonly launch: LaunchServices
+  private readonly limitedLog: RateLimitedLog
+  private readonly listeners = new Map<ServiceDefinition, Listener[]>()
+  /** The services that each new process starts. */
+  private readonly wanted = new Set<ServiceDefinition>()
+  private bridge: NodeBridge | null = null
+  private current: Incarnation | null = null
+  /** The watchdog while a process runs, and otherwise the backoff. */
+  private timer: Timer | null = null
+  private failures = 0
+  private stopping: Promise<void> | null = null
+
+  constructor(world: Pick<World, 'clock' | 'timers' | 'log'>, launch: LaunchServices) {
+    this.world = world
+    this.launch = launch
+    this.limitedLog = new RateLimitedLog(world.log, world.clock)
+  }
+
+  /** Gives the services access to a node. */
+  attach(bridge: NodeBridge): void {
+    this.bridge = bridge
+    this.current?.channel.serve(bridge.methods)
+  }
+
+  /** Accepts connections for a service, the first of which starts it. Rejects with PORT_TAKEN if the port is in use. */
+  async listen(service: ServiceDefinition, streams: Pick<ByteStreams, 'listen'>, at: Address): Promise<Address> {
+    const listener = await fromCallback<Listener>((done) =>
+      streams.listen(at, (stream) => this.accept(service, stream), done),
+    ).catch((cause: unknown) => {
+      if ((cause as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw cause
+      const message = `The ${service.name} cannot listen on ${formatAddress(at)}, because the port is in use.`
+      throw new MillraceError('PORT_TAKEN', message, { cause, fix: 'Stop the other process, or choose another port.' })
+    })
+    getOrInsert(this.listeners, service, () => []).push(listener)
+    if (this.stopping !== null) await this.remove(service)
+    return listener.address
+  }
+
+  /** Starts a service that has a listener, unless it runs. */
+  start(service: ServiceDefinition): void {
+    if (!this.listeners.has(service) || this.wanted.has(service)) return
+    this.wanted.add(service)
+    if (this.current !== null) void this.startIn(this.current, service)
+    else if (this.timer === null) this.spawn()
+  }
+
+  /** Closes the listeners, lets the services finish their requests, and ends the process even if it is stuck. */
+  stop(): Promise<void> {
+    return (this.stopping ??= this.stopInOrder())
+  }
+
+  private async stopInOrder(): Promise<void> {
+    this.timer?.cancel()
+    await Promise.all(Array.from(this.listeners.keys(), (service) => this.remove(service)))
+    const { current } = this
+    if (current === null) return
+    await new Promise<void>((resolve) => {
+      this.timer = this.world.timers.after(STOP_TIMEOUT_US, resolve)
+      current.runner.call('stop').then(resolve, () => resolve())
+    })
+    this.discard(current)
+  }
+
+  private accept(service: ServiceDefinition, stream: ByteStream): ByteHandler {
+    this.start(service)
+    const handler = this.current?.relay.accept(service.name, stream) ?? null
+    if (handler !== null) return handler
+    // A client that knows several nodes can try the next one at once.
+    const reason = this.outage ?? 'too many connections are waiting for the service process'
+    this.limitedLog.warn(service.name, { remote: stream.remote, reason }, `closed a connection to the ${service.name}`)
+    stream.close()
+    return IGNORE
+  }
+
+  private async startIn(incarnation: Incarnation, service: ServiceDefinition): Promise<void> {
+    incarnation.starting++
+    // The call fails if the process ends, and its successor then starts the service.
+    const error = await incarnation.runner.call('start', service.name, service.settings()).catch(() => null)
+    incarnation.starting--
+    if (error === null) return
+    await this.remove(service)
+    service.failed(deserializeError(error))
+  }
+
+  private async remove(service: ServiceDefinition): Promise<void> {
+    const listeners = this.listeners.get(service) ?? []
+    this.listeners.delete(service)
+    this.wanted.delete(service)
+    await Promise.all(listeners.map((listener) => fromCallback<void>((done) => listener.close(done))))
+  }
+
+  private spawn(): void {
+    const channel = new Channel((message) => process.send(message))
+    channel.serve({ ...this.bridge?.methods, log: this.log })
+    const relay = new StreamRelay(channel, (...args) => {
+      assert(this.bridge !== null, 'a service without a node connects to one')
+      return this.bridge.connect(...args)
+    })
+    const process = this.launch({
+      message: (message) => channel.receive(message),
+      exited: (reason, detail) => this.restart(incarnation, reason, detail),
+    })
+    const counts = { starting: 0, ageSeconds: 0, silentSeconds: 0 }
+    const incarnation: Incarnation = { process, channel, relay, runner: channel.remote(), ...counts }
+    this.current = incarnation
+    if (process.kill !== undefined) this.watch(incarnation)
+    for (const service of this.wanted) void this.startIn(incarnation, service)
+  }
+
+  private readonly log: LogMethods['log'] = ({ level, event, fields, errors }) => {
+    const restored = Object.entries(errors).map(([name, error]) => [name, deserializeError(error)] as const)
+    this.world.log[level]({ ...fields, ...Object.fromEntries(restored) }, event)
+  }
+
+  private watch(incarnation: Incarnation): void {
+    const limit = incarnation.starting > 0 ? WATCHDOG_SECONDS.starting : WATCHDOG_SECONDS.running
+    if (incarnation.silentSeconds++ >= limit)
+      return this.restart(incarnation, 'unresponsive', `it did not respond for ${limit} s`)
+    if (incarnation.ageSeconds++ >= STABLE_SECONDS) this.failures = 0
+    const responded = (): void => {
+      incarnation.silentSeconds = 0
+      if (this.outage !== null) this.world.log.info({}, 'the service process is running again')
+      this.outage = null
+    }
+    incarnation.runner.call('ping').then(responded, () => {})
+    this.timer = this.world.timers.after(SECOND_US, () => this.watch(incarnation))
+  }
+
+  private restart(incarnation: Incarnation, reason: RestartReason, detail: string): void {
+    if (this.current !== incarnation) return
+    this.discard(incarnation)
+    if (this.stopping !== null) return
+    const seconds = BACKOFF_SECONDS[Math.min(this.failures++, BACKOFF_SECONDS.length - 1)] as number
+    this.restarts[reason]++
+    this.outage = detail.split('\n', 1)[0] as string
+    const services = Array.from(this.wanted, ({ name }) => name)
+    this.world.log.error(
+      { services, reason, detail, backoffMs: seconds * 1000 },
+      'the service process failed and will be restarted',
+    )
+    this.timer = this.world.timers.after(seconds * SECOND_US, () => this.spawn())
+  }
+
+  private discard({ process, channel, relay }: Incarnation): void {
+    this.current = null
+    this.timer?.cancel()
+    relay.close()
+    // Services in the node's process may still be closing, and need the channel for that.
+    if (process.kill === undefined) return
+    channel.close(new Error('the service process has ended'))
+    process.kill()
+  }
+}
