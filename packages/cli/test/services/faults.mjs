@@ -12,12 +12,12 @@ const FAULTS = {
   throw() {
     throw new Error('a planted exception')
   },
+  // Both let the event loop run, so that the watchdog does not come first on a busy machine.
   heap() {
-    for (;;) kept.push(Array.from({ length: 100_000 }).fill(0.5))
+    const numbers = Array.from({ length: 100_000 }, () => 0.5)
+    setInterval(() => kept.push(numbers.slice()), 1)
   },
-  buffers() {
-    while (kept.length < 40) kept.push(Buffer.alloc(10_000_000, 1))
-  },
+  buffers: () => setInterval(() => kept.length < 40 && kept.push(Buffer.alloc(10_000_000, 1)), 1),
 }
 
 if (isMainThread && process.argv.includes('--service-process')) {

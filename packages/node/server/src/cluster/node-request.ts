@@ -70,7 +70,7 @@ export async function tryConnect(streams: NodeConnector, to: Address, timeoutMs:
   const socket = connect(streams, to).on('error', () => {})
   try {
     await once(socket, 'connect', { signal: AbortSignal.timeout(timeoutMs) })
-    return socket
+    return socket.destroyed ? null : socket
   } catch {
     socket.destroy()
     return null

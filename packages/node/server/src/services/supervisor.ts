@@ -67,8 +67,6 @@ interface Incarnation {
   silentSeconds: number
 }
 
-const IGNORE: ByteHandler = { opened() {}, data() {}, drained() {}, closed() {} }
-
 /**
  * Runs HTTP services in one process, which it starts when the first is needed, and restarts with backoff when it exits
  * or stops responding. The listeners stay open across restarts.
@@ -148,8 +146,7 @@ export class ServiceSupervisor {
     // A client that knows several nodes can try the next one at once.
     const reason = this.outage ?? 'too many connections are waiting for the service process'
     this.limitedLog.warn(service.name, { remote: stream.remote, reason }, `closed a connection to the ${service.name}`)
-    stream.close()
-    return IGNORE
+    return { opened: () => this.world.timers.endOfTurn(() => stream.close()), data() {}, drained() {}, closed() {} }
   }
 
   private async startIn(incarnation: Incarnation, service: ServiceDefinition): Promise<void> {

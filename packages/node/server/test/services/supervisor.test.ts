@@ -68,7 +68,7 @@ async function supervise(name: keyof typeof STARTERS = 'echo') {
   const pass = async (seconds: number): Promise<void> => {
     for (let second = 0; second < seconds; second++) {
       await settle()
-      world.time.advance(1_000_000)
+      world.time.pass(1000)
     }
     await settle()
   }
@@ -102,7 +102,7 @@ test('a stuck process holds one chunk per connection, and is replaced after ten 
 })
 
 test('restarts back off, connections fail fast meanwhile, and a stable minute resets the backoff', async () => {
-  const { world, supervisor, processes, echo, pass } = await supervise()
+  const { world, supervisor, processes, connect, echo, pass } = await supervise()
   await echo()
   const delays: number[] = []
   for (const runSeconds of [0, 0, 0, 0, 0, 0, 0, 0, 61]) {
@@ -110,7 +110,11 @@ test('restarts back off, connections fail fast meanwhile, and a stable minute re
     const [count, crashSeconds] = [processes.length, world.time.nowUs / 1e6]
     processes.at(-1)!.crash()
     expect(supervisor.outage).toBe('it exited with code 1')
-    await expect(echo()).rejects.toThrow(/closed|hang up/)
+    const socket = await connect()
+    await settle()
+    world.time.turn()
+    await settle()
+    expect(socket.destroyed).toBe(true)
     while (processes.length === count) await pass(1)
     delays.push(Math.round(processes.at(-1)!.startSeconds - crashSeconds))
   }
