@@ -22,6 +22,7 @@ const ROOT = join(import.meta.dirname, '../../../..')
 const USAGE = `npm run bench:versus -- [options]
 
 Measures Apache Kafka and Millrace with Kafka's Java clients, and prints tables in Markdown. Needs Linux, a JDK and Maven.
+For the latency beside other workloads on a cloud disk, see: npm run bench:versus -- neighbours --help
 
   --deployments a,b   of production (TLS, SASL, racks, a round trip of 1 ms between nodes), plain; default plain
   --loads a,b         of ${LOADS.map(({ name }) => name).join(', ')}; default all
@@ -46,6 +47,12 @@ Measures Apache Kafka and Millrace with Kafka's Java clients, and prints tables 
   --from FILE         measures nothing, and reports the results in this file
   --picture FILE.svg  draws the first column; a second deployment goes to FILE-plain.svg, and the ramp to FILE-ramp.svg
   --json              prints the results as JSON, and all else to standard error`
+
+// That comparison has options of its own, and exits when it is done.
+if (process.argv[2] === 'neighbours') {
+  process.argv.splice(2, 1)
+  await import('./neighbours/main.ts')
+}
 
 const { values, say, whole } = program(USAGE, {
   loads: null,

@@ -1,0 +1,32 @@
+// Usage: small-producer.ts BOOTSTRAP
+// The producer whose latency is measured. It has a process of its own, so that no neighbour's client delays it.
+import { createClient } from '@millrace/client'
+
+/** Each command gets a list of latencies as its response. Only that of `stop` is not empty. */
+export type ProducerCommand = { readonly name: 'warm-up' | 'start' | 'stop'; readonly topic: string }
+
+const INTERVAL_MS = 10
+const WARM_UP_MS = 3000
+const VALUE = 'v'.repeat(100)
+
+const producer = createClient({ bootstrap: process.argv.slice(2) }).producer({ lingerMs: 0 })
+const sends: Promise<number>[] = []
+let timer: NodeJS.Timeout | undefined
+
+async function timeSend(topic: string): Promise<number> {
+  const startMs = performance.now()
+  await producer.send({ topic, value: VALUE })
+  return performance.now() - startMs
+}
+
+async function run({ name, topic }: ProducerCommand): Promise<readonly number[]> {
+  clearInterval(timer)
+  if (name === 'stop') return Promise.all([...sends.splice(0), timeSend(topic)])
+  // A send does not wait for the previous one, so a stall counts for every record that it delays.
+  if (name === 'start') timer = setInterval(() => sends.push(timeSend(topic)), INTERVAL_MS)
+  else for (const endMs = performance.now() + WARM_UP_MS; performance.now() < endMs;) await timeSend(topic)
+  return []
+}
+
+process.on('message', (command) => void run(command as ProducerCommand).then((response) => process.send?.(response)))
+process.on('disconnect', () => process.exit())
