@@ -21,7 +21,7 @@ import type { MetadataRecord } from './records.ts'
 import { duplicates, Rejected, succeeded } from './outcome.ts'
 import type { ResponseOf, RequestOf, NewTopic, NewTopicResult, Outcome, TopicToDelete } from './requests.ts'
 import { DirectoryPlacement } from './directory-placement.ts'
-import { isActive, takesReplicas } from './partition-decider.ts'
+import { isActive } from './partition-decider.ts'
 import { restoreAttempt } from './restore-state.ts'
 import { configRecord, partitionRecord } from './snapshot.ts'
 import { checkTiering, deletedTier } from './tiered-topics.ts'
@@ -213,9 +213,11 @@ export function newPartitions(
 ): readonly MetadataRecord[] {
   // The topic may have had these partitions before a restore. Clients ignore a leader whose epoch is below the one that they knew then.
   const leaderEpoch = restoreCount(topic) * RESTORE_GAP
+  // A broker whose other disks are cordoned gets the replica on a full one.
+  const hasSpace = (broker: BrokerImage): boolean => !broker.fullDirectories.includes(placement.peek(broker))
   return assignments.map((replicas, at) => {
     const active = replicas.filter((id) => isActive(state.brokers.get(id) as BrokerImage))
-    const withFreeSpace = active.filter((id) => takesReplicas(state.brokers.get(id) as BrokerImage))
+    const withFreeSpace = active.filter((id) => hasSpace(state.brokers.get(id) as BrokerImage))
     const isr = withFreeSpace.length > 0 ? withFreeSpace : active
     const partition = topic.partitions.length + at
     // A replica of an inactive broker is known to be blank. If the other replicas turn out to be blank as well, the partition need not wait

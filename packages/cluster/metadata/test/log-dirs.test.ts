@@ -53,6 +53,12 @@ test('a cordoned disk gets no replicas, and the dynamic setting replaces that of
   expect(isCordoned(cluster.image, 1)).toBe(true)
 })
 
+test('a broker whose disks are all full or cordoned does not lead a new partition', () => {
+  const { cluster } = started({ isCordonedInFile: true })
+  cluster.heartbeat(1, { fullDirectories: [IDS[1]] })
+  expect(cluster.topic('t', [[1, 2]]).partitions[0]).toMatchObject({ leader: 2, isr: [2] })
+})
+
 test('a cordon that would have no effect is refused', () => {
   const { cordon } = started()
   expect(cordon('/d2')?.message).toContain('/d2 is not a log directory of broker 1, which has /d0, /d1')
