@@ -78,11 +78,23 @@ function copyData(data: Data | null): Data | null {
   return data instanceof Uint8Array ? Buffer.from(data) : data
 }
 
-/** The approximate encoded size of a value. */
+/** The approximate encoded size of a value. It calls no getter, and counts each object once, so that cycles end. */
 export function approximateBytes(value: unknown): number {
-  if (typeof value === 'string' || value instanceof Uint8Array) return value.length
-  const parts = Array.isArray(value) ? value : isPlainObject(value) ? Object.values(value) : []
-  return parts.reduce<number>((sum, part) => sum + approximateBytes(part), 8)
+  if (isData(value)) return value.length
+  let bytes = 8
+  if (typeof value !== 'object' || value === null) return bytes
+  const objects = new Set<unknown>([value])
+  for (const object of objects)
+    for (const part of partsOf(object)) {
+      bytes += isData(part) ? part.length : 8
+      if (typeof part === 'object') objects.add(part)
+    }
+  return bytes
+}
+
+function partsOf(object: unknown): readonly unknown[] {
+  if (Array.isArray(object)) return object
+  return isPlainObject(object) ? Object.values(Object.getOwnPropertyDescriptors(object)).map(({ value }) => value) : []
 }
 
 function isPlainObject(value: unknown): value is Readonly<Record<string, unknown>> {

@@ -7,24 +7,27 @@ export type Snapshot<T> = () => T
 
 /** A getter may return a new instance with the same getter, so they are followed only to this depth. */
 const MAX_GETTER_DEPTH = 3
+/** Objects at a greater depth are not recorded, because a long chain of references would overflow the stack. */
+const MAX_DEPTH = 200
 
 interface Walk {
   readonly seen: Map<object, Snapshot<unknown>>
+  readonly depth: number
   readonly getterDepth: number
 }
 
 /** Records bytes, dates, collections, enumerable properties, and what getters and `toJSON` show of private fields. */
 export function snapshot<T>(value: T): Snapshot<T> {
-  return capture(value, { seen: new Map(), getterDepth: 0 }) as Snapshot<T>
+  return capture(value, { seen: new Map(), depth: 0, getterDepth: 0 }) as Snapshot<T>
 }
 
 function capture(value: unknown, walk: Walk): Snapshot<unknown> {
-  if (typeof value !== 'object' || value === null) return () => value
+  if (typeof value !== 'object' || value === null || walk.depth > MAX_DEPTH) return () => value
   const known = walk.seen.get(value)
   if (known !== undefined) return known
   // A circular reference keeps pointing to the original.
   walk.seen.set(value, () => value)
-  const restore = captureObject(value, walk)
+  const restore = captureObject(value, { ...walk, depth: walk.depth + 1 })
   let restored: unknown
   const once = (): unknown => (restored ??= restore())
   walk.seen.set(value, once)
@@ -75,19 +78,24 @@ function captureBytes(value: ArrayBufferView | ArrayBuffer): Snapshot<unknown> {
 
 function captureProperties(value: object, walk: Walk): Snapshot<unknown> {
   const prototype = Object.getPrototypeOf(value) as object | null
-  const getters = walk.getterDepth < MAX_GETTER_DEPTH ? privateGetters(prototype) : []
+  const members = privateMembers(prototype)
+  const getters = members.flatMap(([name, member]) =>
+    walk.getterDepth < MAX_GETTER_DEPTH && ('get' in member || name === 'toJSON') ? [name] : [],
+  )
   const deeper = { ...walk, getterDepth: walk.getterDepth + 1 }
-  const own = Object.entries(value)
-    .flat()
-    .map((part) => capture(part, walk))
+  const own = readProperties(value).map((part) => capture(part, walk))
   const shown = getters.map((name) => capture(readGetter(value, name), deeper))
   return () => {
     const parts = own.map((restore) => restore())
     const results = shown.map((restore) => restore())
     const showsSame = getters.every((name, at) => isDeepStrictEqual(results[at], readGetter(value, name)))
-    if (showsSame && areIdentical(parts, Object.entries(value).flat())) return value
+    if (showsSame && areIdentical(parts, readProperties(value))) return value
     const properties: PropertyDescriptorMap = Object.getOwnPropertyDescriptors(value)
     for (const name of Object.keys(value)) Reflect.deleteProperty(properties, name)
+    // The copy has no private fields, so the methods that use them run on the original.
+    for (const [name, { value: method }] of members)
+      if (name !== 'constructor' && usesPrivateFields(method))
+        properties[name] = { value: (Reflect.get(value, name) as () => unknown).bind(value) }
     for (const [at, name] of getters.entries())
       properties[name] = { value: name === 'toJSON' ? () => results[at] : results[at] }
     return Object.create(prototype, {
@@ -97,20 +105,32 @@ function captureProperties(value: object, walk: Walk): Snapshot<unknown> {
   }
 }
 
-/** The names of the getters, and `toJSON`, of the classes in a prototype chain that use private fields. */
-function privateGetters(prototype: object | null): readonly string[] {
+/** The members of the classes in a prototype chain that use private fields. */
+function privateMembers(prototype: object | null): readonly (readonly [string, PropertyDescriptor])[] {
   if (prototype === null || prototype === Object.prototype) return []
-  const inherited = privateGetters(Object.getPrototypeOf(prototype) as object | null)
-  // JavaScript has no reflection for private fields, except for the source of the class.
-  if (!String(prototype.constructor).includes('.#')) return inherited
-  const members = Object.entries(Object.getOwnPropertyDescriptors(prototype))
-  return [...inherited, ...members.flatMap(([name, member]) => ('get' in member || name === 'toJSON' ? [name] : []))]
+  const inherited = privateMembers(Object.getPrototypeOf(prototype) as object | null)
+  if (!usesPrivateFields(prototype.constructor)) return inherited
+  return [...inherited, ...Object.entries(Object.getOwnPropertyDescriptors(prototype))]
+}
+
+/** JavaScript has no reflection for private fields, except for the source of a class or method. */
+function usesPrivateFields(code: unknown): boolean {
+  return typeof code === 'function' && String(code).includes('.#')
+}
+
+/** The names and values of the enumerable properties, alternately. */
+function readProperties(value: object): unknown[] {
+  return Object.keys(value).flatMap((name) => [name, readSafely(() => Reflect.get(value, name))])
+}
+
+function readGetter(value: object, name: string): unknown {
+  return readSafely(() => (name === 'toJSON' ? (value as { toJSON(): unknown }).toJSON() : Reflect.get(value, name)))
 }
 
 /** A getter that throws must not fail the record, because its format may never read it. */
-function readGetter(value: object, name: string): unknown {
+function readSafely(read: () => unknown): unknown {
   try {
-    return name === 'toJSON' ? (value as { toJSON(): unknown }).toJSON() : Reflect.get(value, name)
+    return read()
   } catch {
     return undefined
   }

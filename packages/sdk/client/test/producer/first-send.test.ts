@@ -85,3 +85,61 @@ it('a signal withdraws a record whose object was reused for another topic', asyn
   aborting.abort()
   await expect(model.time.within(10_000, sent)).rejects.toMatchObject({ name: 'AbortError' })
 })
+
+class Entity {
+  readonly id = 1
+
+  constructor() {
+    Object.defineProperty(this, 'customer', { enumerable: true, get: () => expect.unreachable('not loaded') })
+  }
+}
+
+/** Its getter has another result at each call, like one that reads the clock. */
+class Ticket {
+  readonly #id = 'ticket'
+  #reads = 0
+
+  get reads(): number {
+    return this.#reads++
+  }
+
+  toString(): string {
+    return this.#id
+  }
+}
+
+class Link {
+  readonly next: Link | null
+
+  constructor(next: Link | null) {
+    this.next = next
+  }
+}
+
+function cycle(): object {
+  const order = { lines: [] as object[] }
+  order.lines.push({ order }, { order })
+  return order
+}
+
+it.each<[string, () => unknown]>([
+  ['a cycle', cycle],
+  ['a getter that throws', () => new Entity()],
+  ['a plain getter that throws', () => Object.setPrototypeOf(new Entity(), Object.prototype)],
+  ['a method that reads a private field', () => new Ticket()],
+  [
+    'a long chain of references',
+    () => Array.from({ length: 20_000 }).reduce<Link | null>((next) => new Link(next), null),
+  ],
+])('a value with %s is sent when its format has loaded its schema', async (_, create) => {
+  const model = new ShareModel()
+  const format = {
+    encode: (value: unknown) => Buffer.from(String(value)),
+    decode: String,
+    prepareEncode: () => model.sleep(10),
+  }
+  const producer = model.client().producer<string, unknown>({ value: format })
+  const sent = Promise.try(() => producer.send({ ...RECORD, value: create() })).catch(String)
+  await model.time.within(1_000, producer.flush())
+  expect(await sent).toMatchObject({ offset: 0 })
+})
