@@ -43,6 +43,9 @@ export class TimeoutError extends Error {
   readonly fix: string = 'Check that the cluster is healthy, or increase the timeout in the message.'
 }
 
+/** The `TimeoutError` of a transaction that the cluster has aborted. */
+export class TransactionTimeoutError extends TimeoutError {}
+
 /** The peer does not follow Kafka's protocol. The connection was closed. */
 export class ProtocolError extends Error {
   override readonly name = 'ProtocolError'

@@ -2,7 +2,7 @@
 // and a run reads the marks again after it has fenced the others, so nobody can commit a mark that it does not know.
 import { ErrorCode, MillraceError, timerMs } from '@millrace/base'
 import { closeOnAbort, CloseDeadline } from '../closing.ts'
-import { AbortError, KafkaError, TimeoutError } from '../errors.ts'
+import { AbortError, KafkaError, TransactionTimeoutError } from '../errors.ts'
 import type { Producer } from '../producer/producer.ts'
 import { rethrowNeeding } from '../security/authorization-error.ts'
 import { sleep } from '../world.ts'
@@ -259,7 +259,7 @@ function explainError(error: unknown): unknown {
     })
   const isFenced = error instanceof KafkaError && error.code === ErrorCode.PRODUCER_FENCED
   // Until the new producer has its epoch, the old one cannot tell its fencing from a timeout.
-  const isAborted = error instanceof TimeoutError && error.message.includes('has aborted the transaction')
+  const isAborted = error instanceof TransactionTimeoutError
   if (!isFenced && !isAborted) return error
   const message = `Another run has started to send back dead letters of this topic${isAborted ? ', or a transaction timed out' : ''}.`
   return new MillraceError('REQUEST_REFUSED', message, {

@@ -17,7 +17,7 @@ import type { Connection } from '../../cluster/connection.ts'
 import { Coordinators } from '../../cluster/coordinators.ts'
 import { OffsetWrites } from '../../cluster/offset-writes.ts'
 import { isRetriableCode } from '../../error-reactions.ts'
-import { KafkaError, TimeoutError } from '../../errors.ts'
+import { KafkaError, type TimeoutError, TransactionTimeoutError } from '../../errors.ts'
 import type { ProducerEpoch } from '../../records/batch-writer.ts'
 import { byTopic, partitionName, type TopicPartition } from '../../records/topic-partition.ts'
 import type { RetryPolicy } from '../../retry.ts'
@@ -171,7 +171,7 @@ export class TransactionalId implements ProducerIds {
   timedOut(cause?: unknown): TimeoutError {
     const { timeoutMs } = this.deps
     const why = `the cluster has aborted the transaction, which was open for longer than transactionTimeoutMs (${timeoutMs} ms)`
-    return Object.assign(new TimeoutError(`${this.name}: ${why}`), { cause })
+    return Object.assign(new TransactionTimeoutError(`${this.name}: ${why}`), { cause })
   }
 
   close(): void {
