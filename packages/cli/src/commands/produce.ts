@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer'
 import { fstatSync } from 'node:fs'
 import type { Readable } from 'node:stream'
 import { type Codec, MillraceError } from '@millrace/base'
-import type { Producer, ProducerRecord } from '@millrace/client'
+import type { Client, Producer, ProducerRecord } from '@millrace/client'
 import { commandProcess } from '../command-process.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { type DeliveryOptions, parseDelivery } from '../delivery-options.ts'
@@ -56,7 +56,10 @@ export async function produce(topic: string, options: ProduceOptions): Promise<v
   const headers = pairList(options.header).map(([key, value]) => ({ key, value }))
   const base = headers.length === 0 ? target : { ...target, headers }
   const encoder = await encoderFor(topic, options)
-  const work = async (producer: Producer): Promise<void> => {
+  const work = async (client: Client): Promise<void> => {
+    // A record would wait for an unreachable cluster until its delivery timeout.
+    await client.connect()
+    const producer = client.producer({ acks, compression: options.compression })
     if (options.value === undefined) return produceInput(producer, { ...options, encoder }, base)
     const part = (text: string | undefined, encode: Encode | null): string | Uint8Array | null =>
       text === undefined || text === options.null ? null : (encode?.(text) ?? text)
@@ -75,9 +78,7 @@ export async function produce(topic: string, options: ProduceOptions): Promise<v
     const offset = sent.offset < 0 ? 'a record' : `offset ${sent.offset}`
     print(`Wrote ${offset} of partition ${sent.partition}.\n`)
   }
-  await withClient(options, (client) => work(client.producer({ acks, compression: options.compression })), {
-    outlivesReader: true,
-  })
+  await withClient(options, work, { outlivesReader: true })
 }
 
 /** Whether a pipe or a file with content is standard input. It is not read, because it may belong to a loop of the shell. */
