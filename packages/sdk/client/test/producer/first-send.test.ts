@@ -139,7 +139,7 @@ it.each<[string, () => unknown]>([
     prepareEncode: () => model.sleep(10),
   }
   const producer = model.client().producer<string, unknown>({ value: format })
-  const sent = Promise.try(() => producer.send({ ...RECORD, value: create() })).catch(String)
+  const sent = producer.send({ ...RECORD, value: create() }).catch(String)
   await model.time.within(1_000, producer.flush())
   expect(await sent).toMatchObject({ offset: 0 })
 })
