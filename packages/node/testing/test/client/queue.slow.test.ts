@@ -27,6 +27,22 @@ test.concurrent('three workers share the existing records of one partition, and 
   expect(new Set(confirmed.map(({ type, attempt }) => `${type} ${attempt}`))).toEqual(new Set(['accept 1']))
 })
 
+test.concurrent('short jobs overtake a backlog of long ones in another topic, and each is accepted once', async (context) => {
+  const [short, long] = [await newTopic(), await newTopic()]
+  const jobs = (topic: string, length: number) => Array.from({ length }, () => ({ topic, value: 'job' }))
+  await client.producer().sendAll([...jobs(short, 500), ...jobs(long, 500)])
+  const all: Acknowledgement[] = []
+  const count = (name: string): number => all.filter(({ topic }) => topic === name).length
+  const queue = client.queue({ group: newName(), topics: [short, long], onAcknowledged: (one) => void all.push(one) })
+  const running = queue.run(async ({ topic }) => {
+    if (topic === long && count(short) < 500) await new Promise((resolve) => setTimeout(resolve, 200))
+  })
+  await context.expect.poll(() => all.length, LONG_WAIT).toBe(1_000)
+  await Promise.all([queue.close(), running])
+  expect(all.findLastIndex(({ topic }) => topic === short)).toBeLessThan(750)
+  expect(all.filter(({ type, attempt, error }) => type !== 'accept' || attempt > 1 || error !== null)).toEqual([])
+})
+
 test.concurrent('a worker waits for a topic that matches its pattern, and follows it when it is created again', async (context) => {
   const topic = newName()
   const values: (string | null)[] = []

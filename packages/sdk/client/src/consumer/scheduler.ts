@@ -58,7 +58,7 @@ export class Scheduler {
   private readonly maxTaskBytes: number
   /** Called with each batch that is opened. Its records wait if it sets `isLoading`. */
   private readonly opened: (cursor: Cursor, records: readonly ConsumedRecord[]) => void
-  private readonly waiting = new Turns()
+  private readonly waiting = new Turns<Cursor>()
   /** A loop over records stays with this cursor until `endTurn`, which is faster than a change after each record. */
   private current: Cursor | null = null
   /** A single record above the limit must not hold up the other partitions. */

@@ -1,9 +1,7 @@
-import type { Cursor } from './cursor.ts'
-
 /** After a very long call, a topic waits for at most this much handler time of each other topic. */
 const MAX_LEAD_MS = 1_000
 
-interface Topic {
+interface Topic<Cursor> {
   /** Its cursors that have records, in round-robin order. */
   readonly cursors: Set<Cursor>
   /** The handler time that it has used. */
@@ -15,10 +13,10 @@ interface Topic {
  * neither the many partitions nor the slow records of a backlog crowd out another topic. The partitions of a topic take
  * turns.
  */
-export class Turns {
-  private readonly byName = new Map<string, Topic>()
+export class Turns<Cursor extends { readonly topic: string; readonly queue: { readonly isEmpty: boolean } }> {
+  private readonly byName = new Map<string, Topic<Cursor>>()
   /** The topics in ascending order of `usedMs`. */
-  private readonly order: Topic[] = []
+  private readonly order: Topic<Cursor>[] = []
   /** The used time of the topic that was served last. One that was idle or blocked continues from here. */
   private servedMs = 0
 
@@ -42,7 +40,7 @@ export class Turns {
   /** Offers the cursors to `begin` in turn, and returns its first result that is not null. */
   next<T>(begin: (cursor: Cursor) => T | null): T | null {
     for (let at = 0; at < this.order.length; at++) {
-      const { cursors, usedMs } = this.order[at] as Topic
+      const { cursors, usedMs } = this.order[at] as Topic<Cursor>
       for (const cursor of cursors) {
         const result = begin(cursor)
         if (result !== null) {
@@ -69,7 +67,7 @@ export class Turns {
     this.insert(topic)
   }
 
-  private insert(topic: Topic): void {
+  private insert(topic: Topic<Cursor>): void {
     this.order.splice(this.order.findLastIndex(({ usedMs }) => usedMs <= topic.usedMs) + 1, 0, topic)
   }
 }

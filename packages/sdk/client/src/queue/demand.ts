@@ -9,6 +9,27 @@ export interface Demand {
   readonly isBrief?: boolean
 }
 
+export interface TopicDemand {
+  /** How many jobs the worker wants beyond its free slots. It is negative if too many wait. */
+  readonly extra: number
+  /** How many jobs a fetch may bring without keeping them from other workers for long. */
+  readonly tolerated: number
+}
+
+/** What a worker wants from all brokers together. */
+export interface WorkerDemand extends Demand {
+  readonly freeSlots: number
+  /** Returns null for a topic of which the worker has enough jobs. */
+  readonly ofTopic: (topic: string) => TopicDemand | null
+}
+
+/** What a worker wants from one broker. */
+export interface BrokerDemand extends Demand {
+  readonly topics: ReadonlySet<string>
+}
+
+/** A fetch has one limit for all its topics. The demand for the others may bring a topic this much work. */
+const TOLERATED_MS = 1_000
 /** A free slot waits for the request in flight and then for its own fetch. The third round trip absorbs jitter. */
 const HORIZON_ROUND_TRIPS = 3
 /** Even near its brokers, a worker takes work for this long, so that short jobs share their requests. */
@@ -43,6 +64,15 @@ export class Prefetch {
     this.concurrency = concurrency
   }
 
+  /** See `TopicDemand`. */
+  get tolerated(): number {
+    return this.jobs === 0 || this.areLong ? 0 : (TOLERATED_MS * this.concurrency * this.jobs) / this.totalMs
+  }
+
+  private get areLong(): boolean {
+    return this.totalMs / this.longJobMs + STALL_LONG_JOBS * this.stalls > this.jobs
+  }
+
   finished(startMs: number, nowMs: number): void {
     this.decay(nowMs)
     this.jobs++
@@ -56,8 +86,7 @@ export class Prefetch {
     this.longJobMs = Math.max(MIN_HORIZON_MS, LONG_JOB_ROUND_TRIPS * roundTripMs)
     this.decay(nowMs)
     const justified = Math.floor(GROWTH * this.jobs)
-    const areLong = this.totalMs / this.longJobMs + STALL_LONG_JOBS * this.stalls > this.jobs
-    if (justified === 0 || areLong) return 0
+    if (justified === 0 || this.areLong) return 0
     const jobsPerMs = Math.min((this.concurrency * this.jobs) / this.totalMs, MAX_JOBS_PER_MS)
     return Math.min(justified, Math.ceil(jobsPerMs * this.horizonMs))
   }
@@ -76,6 +105,11 @@ const FILL = { empty: 0, partial: 1, full: 2 } as const
 
 /** What the fetches from one broker have shown: whether jobs wait there, and how long it takes to get them. */
 export class Supply {
+  /** The topics of the assigned partitions that this broker leads. */
+  topics: ReadonlySet<string> = new Set()
+  /** The topics that had jobs in a full fetch, and have not run out since. */
+  private readonly backlogs = new Set<string>()
+  private lastFetched: ReadonlySet<string> = new Set()
   private fill: number = FILL.empty
   private averageMs = 0
 
@@ -84,7 +118,14 @@ export class Supply {
     return this.averageMs
   }
 
-  fetched({ maxRecords, isBrief }: Demand, records: number, elapsedMs: number): void {
+  /** A response has jobs of this topic. Call it before `fetched`. */
+  delivered(topic: string): void {
+    this.backlogs.add(topic)
+  }
+
+  fetched({ maxRecords, isBrief, topics }: BrokerDemand, records: number, elapsedMs: number): void {
+    this.lastFetched = topics
+    if (records < maxRecords) for (const topic of topics) this.backlogs.delete(topic)
     this.fill = records >= maxRecords ? FILL.full : records > 0 ? FILL.partial : FILL.empty
     // The broker may have held any other fetch for an unknown time.
     if (isBrief === true && records > 0)
@@ -100,12 +141,31 @@ export class Supply {
    * This broker's part of the worker's demand. It shares only with the brokers whose last fetch was at least as full,
    * so idle brokers take nothing from a busy one. After a full fetch, the next is brief and measures the round trip.
    */
-  share({ maxRecords, maxBytes, isBrief = false }: Demand, all: readonly Supply[]): Demand {
-    const count = 1 + all.filter((other) => other !== this && other.fill >= this.fill).length
+  share(demand: WorkerDemand, all: readonly Supply[]): BrokerDemand | null {
+    const peers = all.filter((other) => other === this || other.fill >= this.fill)
+    const wanted = [...this.topics].flatMap((topic) => {
+      const own = demand.ofTopic(topic)
+      if (own === null) return []
+      return [{ ...own, topic, extra: own.extra / peers.filter(({ topics }) => topics.has(topic)).length }]
+    })
+    if (wanted.length === 0) return null
+    const recordsFor = (topics: readonly TopicDemand[]): number => {
+      const records = topics.reduce((sum, { extra }) => sum + extra, demand.freeSlots / peers.length)
+      return Math.max(1, Math.ceil(Math.min(records, demand.maxRecords / peers.length)))
+    }
+    // A backlog of long jobs would fill the demand for short ones, so the two kinds are fetched alternately.
+    const total = recordsFor(wanted)
+    const { long = [], short = [] } = Object.groupBy(wanted, (one) =>
+      this.backlogs.has(one.topic) && Math.max(one.tolerated, recordsFor([one])) < total ? 'long' : 'short',
+    )
+    const isLongNext = short.length === 0 || (long.length > 0 && short.some(({ topic }) => this.lastFetched.has(topic)))
+    const chosen = isLongNext ? long : short
     return {
-      maxRecords: Math.ceil(maxRecords / count),
-      maxBytes: Math.ceil(maxBytes / count),
-      isBrief: isBrief || this.fill === FILL.full,
+      topics: new Set(chosen.map(({ topic }) => topic)),
+      maxRecords: recordsFor(chosen),
+      maxBytes: Math.ceil(demand.maxBytes / peers.length),
+      // A topic that is left out may be needed again soon.
+      isBrief: demand.isBrief === true || this.fill === FILL.full || chosen.length < this.topics.size,
     }
   }
 }

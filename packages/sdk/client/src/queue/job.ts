@@ -13,12 +13,17 @@ export function sharePartitionKey(topicId: string, partition: number): string {
   return `${topicId}/${partition}`
 }
 
+export function byKey(partitions: readonly SharePartition[]): Map<string, SharePartition> {
+  return new Map(partitions.map((one) => [sharePartitionKey(one.topicId, one.partition), one]))
+}
+
 /** What a record needs in memory besides its content. */
 const OVERHEAD_BYTES = 300
 
 /** One delivery of a record to this worker. Times are milliseconds of the client's clock. */
 export class Job {
   readonly record: ConsumedRecord
+  readonly topic: string
   readonly bytes: number
   /** How often the broker has delivered the record, including this time. */
   readonly deliveryCount: number
@@ -40,6 +45,7 @@ export class Job {
   constructor(record: ConsumedRecord, deliveryCount: number) {
     const headers = record.headers.length === 0 ? record.headers : record.headers.map(copyHeader)
     this.record = { ...record, key: copyBytes(record.key), value: copyBytes(record.value), headers }
+    this.topic = record.topic
     this.bytes = OVERHEAD_BYTES + (record.key?.length ?? 0) + (record.value?.length ?? 0)
     for (const { key, value } of headers) this.bytes += key.length + (value?.length ?? 0)
     this.deliveryCount = deliveryCount

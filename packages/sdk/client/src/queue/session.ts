@@ -10,9 +10,9 @@ import { reactionTo } from '../error-reactions.ts'
 import { ConnectionError, isUnsupported, type KafkaError, mayContinue } from '../errors.ts'
 import { backoff } from '../retry.ts'
 import { readAcquired } from './acquired.ts'
-import { type Demand, Supply } from './demand.ts'
+import { type BrokerDemand, Supply } from './demand.ts'
 import type { EarliestStart } from './earliest-start.ts'
-import { type Job, sharePartitionKey, type SharePartition } from './job.ts'
+import { byKey, type Job, sharePartitionKey, type SharePartition } from './job.ts'
 import { Locks, type PartitionAcknowledgements } from './locks.ts'
 import {
   ACKNOWLEDGE,
@@ -64,8 +64,6 @@ const SILENCE_MS = 60_000
  * session when its connection closes, so the session and its locks end with the connection, and any error of a whole request closes that.
  */
 export class ShareSession {
-  /** The assigned partitions that this broker leads, by `sharePartitionKey`. */
-  wanted: ReadonlyMap<string, SharePartition> = new Map()
   readonly locks: Locks
   readonly supply = new Supply()
   private readonly deps: SessionDeps
@@ -73,6 +71,8 @@ export class ShareSession {
   private readonly pool: ConnectionPool
   private connection: Connection | null = null
   private epoch = OPEN
+  /** The assigned partitions that this broker leads, by `sharePartitionKey`. The last to deliver jobs is at the end. */
+  private wanted = new Map<string, SharePartition>()
   /** The partitions that the broker has in the session. */
   private joined: ReadonlyMap<string, SharePartition> = new Map()
   private lockMs = Number.POSITIVE_INFINITY
@@ -101,8 +101,14 @@ export class ShareSession {
     return !this.isBusy && !this.locks.summarize().hasOutcomes
   }
 
+  assign(partitions: readonly SharePartition[]): void {
+    const assigned = byKey(partitions)
+    this.wanted = new Map([...[...this.wanted].filter(([key]) => assigned.has(key)), ...assigned])
+    this.supply.topics = new Set(partitions.map(({ topic }) => topic))
+  }
+
   /** Sends the request that is due, if there is one. Returns the time at which something is due without another change. */
-  step(demand: Demand | null, nowMs: number): number {
+  step(demand: BrokerDemand | null, nowMs: number): number {
     this.locks.expire(nowMs)
     const { expiresMs, takenMs, hasOutcomes } = this.locks.summarize()
     if (this.isBusy) return expiresMs
@@ -110,7 +116,7 @@ export class ShareSession {
     const dueMs = hasLocks && this.deps.config.mayRenew ? expiresMs - RENEW_AT * this.lockMs : expiresMs
     const renewMs = Math.min(Math.max(dueMs, this.renewNotBeforeMs), expiresMs)
     const keepAliveMs = hasLocks ? this.lastSentMs + SILENCE_MS : Number.POSITIVE_INFINITY
-    const isWanted = demand !== null && this.wanted.size > 0
+    const isWanted = demand !== null
     // An outcome cannot be sent while the broker holds a fetch. A job that has run for long is unlikely to end in the next few milliseconds.
     const waitMs = Math.ceil(Math.min(Math.max(MIN_WAIT_MS, (nowMs - takenMs) / 2), MAX_WAIT_MS, this.lockMs / 6))
     if (renewMs <= nowMs) void this.acknowledge(this.locks.take({ renews: true }))
@@ -134,8 +140,8 @@ export class ShareSession {
     this.pool.close()
   }
 
-  /** Acknowledgements travel with the fetch, unless that would add their partition to the session. */
-  private fetchOrAcknowledge(demand: Demand, waitMs: number): void {
+  /** Acknowledgements travel with the fetch, unless their partition is no longer assigned here. */
+  private fetchOrAcknowledge(demand: BrokerDemand, waitMs: number): void {
     const sent = this.locks.take({ renews: false })
     const fits = sent.every(({ sharePartition }) =>
       this.wanted.has(sharePartitionKey(sharePartition.topicId, sharePartition.partition)),
@@ -143,14 +149,16 @@ export class ShareSession {
     void (fits ? this.fetch(sent, demand, waitMs) : this.acknowledge(sent))
   }
 
-  private fetch(sent: readonly PartitionAcknowledgements[], demand: Demand, waitMs: number): Promise<void> {
+  private fetch(sent: readonly PartitionAcknowledgements[], demand: BrokerDemand, waitMs: number): Promise<void> {
     const { cluster, identity, earliest } = this.deps
-    const { wanted } = this
+    const wanted = new Map([...this.wanted].filter(([, { topic }]) => demand.topics.has(topic)))
     return this.exchange(sent, waitMs, {
       send: async (connection) => {
         const confirming = earliest?.beforeFetch(this.leader, connection, wanted.values())
         if (confirming) await confirming
-        const forgotten = [...this.joined].flatMap(([key, sharePartition]) => (wanted.has(key) ? [] : [sharePartition]))
+        // A partition joins the session by its acknowledgements, unless the same request forgets it.
+        const named = byKey([...this.joined.values(), ...sent.map(({ sharePartition }) => sharePartition)])
+        const forgotten = [...named].flatMap(([key, sharePartition]) => (wanted.has(key) ? [] : [sharePartition]))
         const request = {
           ...identity,
           ...fetchLimits(demand, waitMs),
@@ -309,6 +317,10 @@ export class ShareSession {
     options.telemetry.counts.recordsRead += acquired.jobs.length
     options.tracing?.received({ ...sharePartition, group: this.deps.identity.groupId }, acquired.jobs.length)
     this.locks.add(sharePartition, acquired)
+    this.supply.delivered(sharePartition.topic)
+    // The broker's own rotation starts anew when a topic rejoins the session.
+    const key = sharePartitionKey(sharePartition.topicId, sharePartition.partition)
+    if (this.wanted.delete(key)) this.wanted.set(key, sharePartition)
     return acquired.jobs
   }
 

@@ -1,8 +1,8 @@
 import { MetadataRefresher } from '../cluster/metadata-refresher.ts'
 import { ClosedError } from '../errors.ts'
 import type { ClientTimer } from '../world.ts'
-import type { Demand } from './demand.ts'
-import { sharePartitionKey, type SharePartition } from './job.ts'
+import type { WorkerDemand } from './demand.ts'
+import type { SharePartition } from './job.ts'
 import { type SessionDeps, ShareSession } from './session.ts'
 
 /** What the group has assigned to a worker. Other workers may have the same partitions. */
@@ -10,7 +10,7 @@ export type ShareAssignment = readonly { readonly topicId: string; readonly part
 
 interface SessionsDeps extends Omit<SessionDeps, 'changed' | 'refreshTopic'> {
   /** How much the worker wants to take now; null for nothing. */
-  readonly demand: (roundTripMs: number) => Demand | null
+  readonly demand: (roundTripMs: number) => WorkerDemand | null
   /** Called after each round of requests. */
   readonly stepped: () => void
 }
@@ -84,7 +84,7 @@ export class ShareSessions {
     const nowMs = cluster.world.now()
     this.turn = null
     const sessions = [...this.sessions.values()]
-    const supplies = sessions.filter(({ wanted }) => wanted.size > 0).map(({ supply }) => supply)
+    const supplies = sessions.map(({ supply }) => supply).filter(({ topics }) => topics.size > 0)
     const wanted = demand(Math.max(0, ...supplies.map(({ roundTripMs }) => roundTripMs)))
     const total = wanted && { ...wanted, maxBytes: Math.min(wanted.maxBytes, cluster.options.maxFrameBytes / 2) }
     for (const session of sessions)
@@ -113,15 +113,7 @@ export class ShareSessions {
     const byLeader = Map.groupBy(partitions, ({ topic, partition }) => cluster.leader(topic, partition))
     if (byLeader.delete(-1)) this.refreshTimer ??= cluster.world.after(REFRESH_DELAY_MS, () => this.refreshMetadata())
     for (const leader of byLeader.keys()) if (!this.sessions.has(leader)) this.open(leader)
-    for (const [leader, session] of this.sessions)
-      session.wanted = new Map(
-        byLeader
-          .get(leader)
-          ?.map((sharePartition) => [
-            sharePartitionKey(sharePartition.topicId, sharePartition.partition),
-            sharePartition,
-          ]),
-      )
+    for (const [leader, session] of this.sessions) session.assign(byLeader.get(leader) ?? [])
     this.changed()
   }
 

@@ -1,9 +1,10 @@
 import type { ClientTimer } from '../world.ts'
 import type { Verdict } from './attempts.ts'
-import { type Demand, Prefetch } from './demand.ts'
+import type { WorkerDemand } from './demand.ts'
 import { Isolation, type IsolationDeps } from './isolation.ts'
 import type { Job } from './job.ts'
 import type { Acknowledgement } from './options.ts'
+import { WaitingJobs } from './waiting-jobs.ts'
 
 interface WorkerDeps extends IsolationDeps {
   readonly concurrency: number
@@ -40,9 +41,8 @@ const SLICE_MS = 20
 export class Worker {
   private readonly deps: WorkerDeps
   private readonly isolation: Isolation
-  private readonly prefetch: Prefetch
   /** For a slot. Suspects wait in `isolation` instead. */
-  private readonly waiting = new Set<Job>()
+  private readonly waiting: WaitingJobs
   private readonly delayed = new Map<Job, ClientTimer>()
   private running = 0
   private bytes = 0
@@ -53,7 +53,7 @@ export class Worker {
 
   constructor(deps: WorkerDeps) {
     this.deps = deps
-    this.prefetch = new Prefetch(deps.concurrency)
+    this.waiting = new WaitingJobs(deps.concurrency)
     this.isolation = new Isolation(deps, () => {
       this.dispatch()
       deps.changed()
@@ -66,14 +66,14 @@ export class Worker {
   }
 
   /** How much to take now; null for nothing. */
-  demand(roundTripMs: number): Demand | null {
+  demand(roundTripMs: number): WorkerDemand | null {
     const { world, concurrency, prefetchBytes } = this.deps
     const nowMs = world.now()
-    const ahead = this.prefetch.limit(roundTripMs, nowMs)
-    const maxRecords = Math.min(concurrency + ahead - this.running - this.waiting.size, 0x7fffffff)
     const maxBytes = prefetchBytes - this.bytes
-    const hasCapacity = this.state === 'working' && maxRecords > 0 && maxBytes > 0
-    return hasCapacity ? this.isolation.limit({ maxRecords, maxBytes }, nowMs) : null
+    if (this.state !== 'working' || maxBytes <= 0) return null
+    const limits = this.isolation.limit({ maxRecords: 0x7fffffff, maxBytes }, nowMs)
+    const freeSlots = concurrency - this.running
+    return limits && { ...limits, freeSlots, ofTopic: this.waiting.demand(freeSlots, roundTripMs, nowMs) }
   }
 
   add(jobs: readonly Job[]): void {
@@ -121,7 +121,7 @@ export class Worker {
     this.backlogCheck.cancel()
     this.slice?.timer.cancel()
     this.drain()
-    for (const job of [...this.isolation.end(), ...this.waiting]) this.releaseWaiting(job)
+    for (const job of [...this.isolation.end(), ...this.waiting.jobs]) this.releaseWaiting(job)
   }
 
   /** Starts the jobs that may start now. */
@@ -129,10 +129,10 @@ export class Worker {
     const { world, concurrency, expire } = this.deps
     this.dispatchSuspects()
     if (this.isolation.isActive) return
-    for (const job of this.waiting) {
-      if (this.running >= concurrency) return
+    while (this.waiting.size > 0 && this.running < concurrency) {
       const nowMs = world.now()
       if (!this.isInSlice(nowMs)) return
+      const job = this.waiting.next() as Job
       // The process was paused, and another worker may have the record.
       if (job.lockedUntilMs <= nowMs) expire(nowMs)
       if (this.waiting.delete(job)) void this.run(job, nowMs)
@@ -169,7 +169,9 @@ export class Worker {
     }
     this.running--
     this.isolation.remove(job)
-    if (verdict === 'accept' || verdict === 'reject') this.prefetch.finished(startMs, world.now())
+    const endMs = world.now()
+    this.waiting.charge(job, endMs - startMs)
+    if (verdict === 'accept' || verdict === 'reject') this.waiting.finished(job, startMs, endMs)
     if (typeof verdict === 'string') this.finish(job, verdict)
     else if (this.state === 'working' && job.loss === null) this.delay(job, verdict)
     else this.finish(job, 'release')
@@ -199,7 +201,7 @@ export class Worker {
   private releaseBacklog(): void {
     const { world, concurrency, mayRelease } = this.deps
     const nowMs = world.now()
-    for (const [at, job] of [...this.waiting].entries()) {
+    for (const [at, job] of this.waiting.jobs.entries()) {
       const limitMs = at < Math.max(concurrency, KEPT) ? KEPT_MS : BACKLOG_MS
       if (job.attempt === 1 && nowMs - job.acquiredMs >= limitMs && mayRelease(job)) this.releaseWaiting(job)
     }
