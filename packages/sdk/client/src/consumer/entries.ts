@@ -14,6 +14,7 @@ export class Entry {
   /** The memory of the entry's own objects, which counts once it has had to wait. */
   overhead = 0
   isDone = false
+  isRunning = false
   /** The key, if records with the same key are handled in order. */
   key: string | null = null
   /** The number of failed attempts, and when the next one is due. */

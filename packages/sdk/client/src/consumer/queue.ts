@@ -1,6 +1,7 @@
 import type { BatchReader } from '../records/batch-reader.ts'
 import type { ConsumedRecord } from '../records/record.ts'
 import { Entry, EntryList, KeyQueues } from './entries.ts'
+import { KeySeeks } from './key-seeks.ts'
 import type { LeaderEpochs } from './leader-epochs.ts'
 
 /** A position in a log. */
@@ -65,6 +66,7 @@ export class RecordQueue {
   private takenEpoch: number
   /** The highest value of `begun` before a rewind. */
   private rewoundFrom = 0
+  private seeks: KeySeeks | null = null
 
   constructor(start: Position, budget: MemoryBudget, epochs: LeaderEpochs) {
     this.fetched = start
@@ -254,18 +256,22 @@ export class RecordQueue {
 
   /**
    * Seeks among the records that key order has dispatched: those from `offset` on are fetched again, and unfinished
-   * ones before it stay. It never moves forward, because several handlers may each seek to their own record. Returns
-   * false for other offsets, and for one that only skips the last record.
+   * ones before it stay, unless the seek is meant to skip them. Returns false for other offsets, and for one that only
+   * skips the last record.
    */
   rewind(offset: number): boolean {
-    const { handled, reached } = this
+    const { handled, reached, entries } = this
     if (offset < handled || offset > reached || (offset === reached && offset <= handled + 1)) return false
-    if (offset >= this.taken) return true
+    this.seeks ??= new KeySeeks()
+    const skipped = this.seeks.interpret(entries, offset, this.taken)
+    if (skipped === null) return true
     this.rewoundFrom = reached
     this.begun = Math.min(this.begun, offset)
+    for (const entry of skipped) this.done(entry)
     this.removeFrom(offset)
-    if (this.entries.size > 0) this.takeUpTo(offset)
-    else [this.taken, this.takenEpoch] = [handled, this.handledEpoch]
+    if (offset === this.taken) return true
+    this.takeUpTo(offset)
+    if (entries.size === 0) [this.handled, this.handledEpoch] = [offset, this.takenEpoch]
     this.trim()
     return true
   }

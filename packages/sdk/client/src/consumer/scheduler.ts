@@ -120,6 +120,7 @@ export class Scheduler {
   end({ cursor, entry }: Task, dueMs: number | null): void {
     const { owner } = cursor
     owner.running--
+    entry.isRunning = false
     if (dueMs !== null && !entry.isDone) cursor.queue.retry(entry, dueMs)
     if (entry.key === null) return
     owner.runningKeys.delete(entry.key)
@@ -225,6 +226,7 @@ export class Scheduler {
     if (entry === undefined) return null
     if (this.mode.records > 1) this.fillBatch(cursor, entry)
     owner.running++
+    entry.isRunning = true
     if (entry.next > queue.begun) queue.begun = entry.next
     owner.firstUncommitted ??= queue.position
     if (entry.key !== null) owner.runningKeys.add(entry.key)

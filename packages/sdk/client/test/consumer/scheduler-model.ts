@@ -52,6 +52,7 @@ export class SchedulerModel {
   private readonly known = new Map<Cursor, Known>()
   /** Running tasks whose results no longer count, because their records come again. */
   private readonly rewound = new Set<Running>()
+  private readonly sought = new Set<Running>()
   private underWay: { readonly cursor: Cursor; readonly from: number; readonly bytes: Uint8Array }[] = []
 
   constructor(shape: ModelShape, below: (count: number) => number) {
@@ -139,8 +140,12 @@ export class SchedulerModel {
     })
   }
 
-  /** With key order, a handler seeks to its own record. All earlier records keep their state. */
-  seekToOwn({ cursor, offsets: [from = 0] }: Running): void {
+  /** With key order, a handler seeks to its own record, once per call. All earlier records keep their state. */
+  seekToOwn(call: Running): void {
+    if (this.sought.has(call)) return
+    this.sought.add(call)
+    const { cursor } = call
+    const [from = 0] = call.offsets
     if (this.shape.mode.order !== 'key' || !cursor.isLive || !cursor.queue.rewind(from)) return
     const { open, dueMs, highest } = this.of(cursor)
     this.of(cursor).highest = Math.min(highest, from)

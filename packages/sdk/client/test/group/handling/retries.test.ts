@@ -331,3 +331,58 @@ it('a retrying key blocks its partition only when its own records fill the memor
   await Promise.all([consumer.close(), running])
   expect(client.metrics()).toMatchObject({ prefetchedBytes: 0, blockedPartitions: 0 })
 })
+
+describe('a seek past a stuck record with key order', () => {
+  const PARTITION = { topic: TOPIC, partition: 0 }
+
+  it.each([
+    ['waits for a retry', 1],
+    ['waits for a retry', 3],
+    ['hangs', 1],
+    ['has paused and sought to itself', 1],
+  ])('skips one that %s, with offset %i', async (how, target) => {
+    await using stage = await scene()
+    fill(stage.cluster, ['a1', 'b1', target === 3 ? 'a2' : 'b2', 'c1'])
+    const consumer = stage.cluster.client().consumer({ ...options, maxWaitMs: 20 })
+    const hanging = Promise.withResolvers<void>()
+    const seen = new Set<unknown>()
+    const running = consumer.run({ concurrency: 10, orderBy: 'key', retry: LONG }, async ({ offset, value }) => {
+      await Promise.resolve(seen.add(value))
+      if (!value?.startsWith('a')) return
+      if (how === 'waits for a retry') throw new Error('the account is locked')
+      if (how === 'hangs') return hanging.promise
+      consumer.pause(PARTITION)
+      await consumer.seek(PARTITION, { offset })
+    })
+    await expect.poll(() => seen.has('a1')).toBe(true)
+    await consumer.seek(PARTITION, { offset: target })
+    consumer.resume(PARTITION)
+    try {
+      await expect.poll(() => stage.group.committed.get(`${TOPIC}/0`)).toBe(4)
+    } finally {
+      hanging.resolve()
+    }
+    await Promise.all([consumer.close(), running])
+  })
+
+  it('works from its own handler while the next record is running', async () => {
+    await using stage = await scene()
+    fill(stage.cluster, ['a1', 'b1', 'c1'])
+    const consumer = stage.cluster.client().consumer({ ...options, maxWaitMs: 20 })
+    const slow = Promise.withResolvers<void>()
+    const retry = { attempts: Number.POSITIVE_INFINITY, ...SOON }
+    const running = consumer.run({ concurrency: 10, orderBy: 'key', retry }, async ({ offset }) => {
+      if (offset > 0) return slow.promise
+      await Promise.resolve()
+      await consumer.seek(PARTITION, { offset: offset + 1 })
+      throw new Error('the account is locked')
+    })
+    try {
+      await expect.poll(() => stage.group.committed.get(`${TOPIC}/0`)).toBe(1)
+    } finally {
+      slow.resolve()
+    }
+    await expect.poll(() => stage.group.committed.get(`${TOPIC}/0`)).toBe(3)
+    await Promise.all([consumer.close(), running])
+  })
+})

@@ -1,0 +1,38 @@
+import type { Entry, EntryList } from './entries.ts'
+
+/**
+ * Tells two uses of `seek` apart while records of several keys are in progress. A handler that seeks to its own record
+ * wants it again, and no earlier record may be lost. Any other seek is meant to get past the stuck records before it.
+ */
+export class KeySeeks {
+  /** The entries whose handlers ran at the last seek, including those that a seek has discarded. */
+  private calls: readonly Entry[] = []
+  private readonly sought = new WeakSet<Entry>()
+
+  /**
+   * Returns the entries that a seek skips. Returns null if a handler would move forward from `position`, because that
+   * would undo the seek of another handler.
+   */
+  interpret(list: EntryList, offset: number, position: number): readonly Entry[] | null {
+    const entries: Entry[] = []
+    for (let entry = list.oldest; entry !== null; entry = entry.newer) entries.push(entry)
+    this.calls = [...new Set([...this.calls, ...entries].filter(({ isRunning }) => isRunning))]
+    const earlier = entries.filter((entry) => offsetOf(entry) < offset)
+    const previous = earlier.find((entry) => offsetOf(entry) === offset - 1)
+    const own = this.calls.filter((call) => offsetOf(call) === offset)
+    const first = own.find((call) => !this.sought.has(call))
+    if (first !== undefined) this.sought.add(first)
+    // A call seeks to its record once. Further seeks come from the attempts at the record before it, if that fails.
+    const isOwn = first !== undefined || (own.length > 0 && (previous?.failures ?? 0) === 0)
+    if (isOwn) return offset >= position ? null : []
+    if (offset > position + 1 && this.calls.some((call) => offsetOf(call) === offset - 1)) return null
+    const isStuck = (entry: Entry): boolean => entry.failures > 0 || (entry === previous && entry.isRunning)
+    const stuckKeys = new Set(earlier.filter(isStuck).map(({ key }) => key))
+    return earlier.filter((entry) => isStuck(entry) || (entry.key !== null && stuckKeys.has(entry.key)))
+  }
+}
+
+/** A skipped entry no longer has its record, so it matches no offset. */
+function offsetOf({ records }: Entry): number {
+  return records[0]?.offset ?? Number.POSITIVE_INFINITY
+}
