@@ -34,8 +34,9 @@ export interface ConsumerOptions<K = Uint8Array, V = Uint8Array> extends Decodin
    */
   readonly maxPartitionBytes?: number
   /**
-   * The maximum number of records in a batch, like Kafka's `max.poll.records`. Lower it if a full batch would delay a
-   * rebalance or `close()` for too long. Default 10,000, and no limit for `runBatches`, whose handler can stop early.
+   * The maximum number of records in a batch, like Kafka's `max.poll.records`. Default 10,000, and no limit for
+   * `runBatches`, whose handler can stop early. Unless it is set, a group's `batches()` loop gets no more than it
+   * handles in about 5 s.
    */
   readonly maxBatchRecords?: number | undefined
   /** The memory for records that are being fetched, buffered or handled. A single larger batch is still read. Default 32 MiB. */

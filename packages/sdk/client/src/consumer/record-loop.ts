@@ -23,6 +23,8 @@ type Ready<T> = T | null | Promise<T | null>
 interface BatchOptions extends Pick<DispatchMode, 'targetRecords'> {
   readonly yieldsSkipped?: boolean
   readonly includeEmpty?: boolean
+  /** Called when the loop has handled a batch, before the next one is formed. */
+  readonly onHandled?: (task: Task) => void
 }
 
 const MAX_BATCH_RECORDS = 10_000
@@ -52,7 +54,7 @@ export class RecordLoop<K, V> {
    * `yieldsSkipped`, it becomes an empty batch once `onUndecodable` has handled it, so that a transaction can commit its offset. With
    * `includeEmpty`, so do offsets without records, if nothing follows them.
    */
-  batches({ yieldsSkipped = false, includeEmpty = false, targetRecords }: BatchOptions = {}): AsyncIterator<
+  batches({ yieldsSkipped = false, includeEmpty = false, targetRecords, onHandled }: BatchOptions = {}): AsyncIterator<
     Batch<K, V>,
     undefined
   > {
@@ -62,6 +64,7 @@ export class RecordLoop<K, V> {
     scheduler.mode = { records: settings.maxBatchRecords ?? MAX_BATCH_RECORDS, order: 'loop', targetRecords, skipped }
     return this.iterate(() => {
       hasAdvanced = false
+      if (this.current !== null) onHandled?.(this.current)
       const task = this.nextTask()
       if (task === null) return hasAdvanced ? [] : null
       const records = this.decodeBatch(task)

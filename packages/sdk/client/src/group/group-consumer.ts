@@ -25,6 +25,7 @@ import {
   type RunBatchesOptions,
   type RunOptions,
 } from './handling/options.ts'
+import { BatchPace } from './handling/batch-pace.ts'
 import { DelayedRetries } from './handling/delayed-retries.ts'
 import { type BatchHandler, runBatches } from './handling/run-batches.ts'
 import { runHandler } from './handling/run-handler.ts'
@@ -177,7 +178,8 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     return {
       [Symbol.asyncIterator]: () => {
         this.begin('loop')
-        return this.loop.batches()
+        const { maxBatchRecords: limit, rebalanceTimeoutMs } = this.settings
+        return this.loop.batches(limit === undefined ? new BatchPace(this.cluster.world, rebalanceTimeoutMs) : {})
       },
     }
   }
