@@ -197,12 +197,9 @@ export class Client implements AsyncDisposable {
 
   /** The metrics of this client, as plain numbers for a library such as prom-client. It sends no request. */
   metrics(): ClientMetrics {
-    const { counts, requests, lag } = this.cluster.options.telemetry
+    const { counts, consumerMemory, requests, lag } = this.cluster.options.telemetry
     const bufferedBytes = [...this.producers].reduce((sum, { stats }) => sum + stats.bufferedBytes, 0)
-    const buffers = [...this.cluster.options.telemetry.buffers]
-    const prefetchedBytes = buffers.reduce((sum, { budget }) => sum + budget.bytes, 0)
-    const blockedPartitions = buffers.reduce((sum, buffer) => sum + buffer.blockedPartitions, 0)
-    return { ...counts, bufferedBytes, prefetchedBytes, blockedPartitions, requests, lag }
+    return { ...counts, bufferedBytes, ...consumerMemory, requests, lag }
   }
 
   /** Whether the client was created with `openTelemetry`. */
@@ -296,7 +293,13 @@ function observability(
 ): Pick<ClusterOptions, 'world' | 'telemetry' | 'tracing'> {
   const log = logger === undefined ? null : createLog(logger, world, clientId)
   const telemetry = new Telemetry(log, onRequest)
-  const tracingOptions = { world, clientId, processSpans, lags: () => telemetry.lag }
+  const tracingOptions = {
+    world,
+    clientId,
+    processSpans,
+    lags: () => telemetry.lag,
+    memory: () => telemetry.consumerMemory,
+  }
   return {
     world: log === null ? world : withLoggedWarnings(world, log),
     telemetry,

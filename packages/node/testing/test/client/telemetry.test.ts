@@ -28,7 +28,7 @@ async function measured(topic: string): Promise<Record<string, number>> {
   const { scopeMetrics } = (await reader.collect()).resourceMetrics
   for (const { descriptor, dataPoints } of scopeMetrics.flatMap((scope) => scope.metrics))
     for (const { attributes, value } of dataPoints) {
-      if (attributes['messaging.destination.name'] !== topic) continue
+      if ((attributes['messaging.destination.name'] ?? attributes['messaging.client.id']) !== topic) continue
       const name = `${descriptor.name} ${(attributes['error.type'] as string | undefined) ?? ''}`.trim()
       counts[name] = typeof value === 'number' ? value : value.count
     }
@@ -90,7 +90,7 @@ test('a handler runs in a span that is a child of the send span of its record', 
 
 test.each(['consumer', 'queue'])('a %s with linked spans starts new traces, and has the metrics', async (kind) => {
   const topic = await newTopic(1)
-  await using traced = createClient({ ...connection, openTelemetry, processSpans: 'linked' })
+  await using traced = createClient({ ...connection, clientId: topic, openTelemetry, processSpans: 'linked' })
   const producer = traced.producer()
   await producer.send({ topic, value: 'x' })
   await expect(producer.send({ topic, value: 'x' }, { signal: abortedSoon() })).rejects.toThrow('not sent')
@@ -106,6 +106,8 @@ test.each(['consumer', 'queue'])('a %s with linked spans starts new traces, and 
       'messaging.client.operation.duration AbortError': 1,
       'messaging.client.consumed.messages': 1,
       'messaging.process.duration': 1,
+      'millrace.consumer.prefetched': 0,
+      'millrace.consumer.blocked_partitions': 0,
       ...(kind === 'consumer' && { 'millrace.consumer.lag': 0 }),
     })
   await Promise.all([worker.close(), running])

@@ -1,4 +1,4 @@
-import type { MemberLag } from './metrics.ts'
+import type { ConsumerMemory, MemberLag } from './metrics.ts'
 import type { Attributes, GaugeCallback, Meter } from './open-telemetry.ts'
 
 /** The buckets that the messaging conventions recommend. */
@@ -30,16 +30,23 @@ function destinationAttributes({ topic, partition, group }: Destination): Attrib
   return attributes
 }
 
-/** The metrics of OpenTelemetry's messaging conventions, and the consumer lag. */
+/** What the gauges of a client report. */
+export interface GaugeSources {
+  readonly clientId: string
+  readonly lags: () => readonly MemberLag[]
+  readonly memory?: () => ConsumerMemory
+}
+
+/** The metrics of OpenTelemetry's messaging conventions, and the lag and memory of consumers. */
 export class Instruments {
   readonly sent: ReturnType<Meter['createCounter']>
   readonly consumed: ReturnType<Meter['createCounter']>
   readonly operationDuration: ReturnType<Meter['createHistogram']>
   readonly processDuration: ReturnType<Meter['createHistogram']>
-  /** Stops reporting the lag. Until then the meter keeps the client in memory. */
+  /** Stops reporting the gauges. Until then the meter keeps the client in memory. */
   readonly close: () => void
 
-  constructor(meter: Meter, lags: () => readonly MemberLag[]) {
+  constructor(meter: Meter, { clientId, lags, memory }: GaugeSources) {
     this.sent = meter.createCounter('messaging.client.sent.messages', {
       ...MESSAGES,
       description: 'Records that producers tried to send.',
@@ -56,14 +63,37 @@ export class Instruments {
       ...SECONDS,
       description: 'The duration of a handler call.',
     })
-    const gauge = meter.createObservableGauge('millrace.consumer.lag', {
-      ...MESSAGES,
-      description: 'Records of a partition that its consumer has yet to handle.',
-    })
-    const observe: GaugeCallback = (result) => {
-      for (const member of lags()) result.observe(member.lag, destinationAttributes(member))
+    const client = { 'messaging.system': 'kafka', 'messaging.client.id': clientId }
+    const gauge = (
+      name: string,
+      options: { unit: string; description: string },
+      observe: GaugeCallback,
+    ): (() => void) => {
+      const created = meter.createObservableGauge(name, options)
+      created.addCallback(observe)
+      return () => created.removeCallback(observe)
     }
-    gauge.addCallback(observe)
-    this.close = () => gauge.removeCallback(observe)
+    const removers = [
+      gauge(
+        'millrace.consumer.lag',
+        { ...MESSAGES, description: 'Records of a partition that its consumer has yet to handle.' },
+        (result) => {
+          for (const member of lags()) result.observe(member.lag, destinationAttributes(member))
+        },
+      ),
+      gauge(
+        'millrace.consumer.prefetched',
+        { unit: 'By', description: 'The memory of records that consumers have fetched and not yet handled.' },
+        (result) => result.observe(memory?.().prefetchedBytes ?? 0, client),
+      ),
+      gauge(
+        'millrace.consumer.blocked_partitions',
+        { unit: '{partition}', description: 'Partitions whose unfinished records have filled their memory.' },
+        (result) => result.observe(memory?.().blockedPartitions ?? 0, client),
+      ),
+    ]
+    this.close = () => {
+      for (const remove of removers) remove()
+    }
   }
 }

@@ -117,3 +117,6 @@ export class RequestHistogram {
     return { api: this.api, count, errors: this.errors, sumMs: this.sumMs, buckets }
   }
 }
+
+/** How close the consumers of a client are to their memory limits. */
+export type ConsumerMemory = Pick<ClientMetrics, 'prefetchedBytes' | 'blockedPartitions'>

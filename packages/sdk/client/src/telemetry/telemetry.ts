@@ -1,7 +1,14 @@
 import { channel } from 'node:diagnostics_channel'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import type { Log } from './logger.ts'
-import { type ClientCounts, type MemberLag, noCounts, RequestHistogram, type RequestMetrics } from './metrics.ts'
+import {
+  type ClientCounts,
+  type ConsumerMemory,
+  type MemberLag,
+  noCounts,
+  RequestHistogram,
+  type RequestMetrics,
+} from './metrics.ts'
 
 /** A request that completed or failed. */
 export interface RequestEvent {
@@ -137,6 +144,14 @@ export class Telemetry {
 
   get lag(): readonly MemberLag[] {
     return [...this.lags].flatMap((lag) => lag())
+  }
+
+  get consumerMemory(): ConsumerMemory {
+    const buffers = [...this.buffers]
+    return {
+      prefetchedBytes: buffers.reduce((sum, { budget }) => sum + budget.bytes, 0),
+      blockedPartitions: buffers.reduce((sum, buffer) => sum + buffer.blockedPartitions, 0),
+    }
   }
 
   get requests(): readonly RequestMetrics[] {

@@ -10,8 +10,7 @@ import {
 } from '../records/record.ts'
 import { describeThrown } from '../thrown.ts'
 import type { ClientWorld } from '../world.ts'
-import { type Destination, Instruments, operationAttributes } from './instruments.ts'
-import type { MemberLag } from './metrics.ts'
+import { type Destination, type GaugeSources, Instruments, operationAttributes } from './instruments.ts'
 import {
   type Attributes,
   type OpenTelemetryApi,
@@ -35,11 +34,9 @@ export const TRACE_OPTIONS = argument.objectOf<TraceOptions>('an options object'
   requireParent: argument.optional(argument.flag),
 })
 
-interface TracingOptions {
+interface TracingOptions extends GaugeSources {
   readonly world: Pick<ClientWorld, 'now'>
-  readonly clientId: string
   readonly processSpans: 'child' | 'linked'
-  readonly lags: () => readonly MemberLag[]
 }
 
 /** Receives the result of a record. */
@@ -132,8 +129,7 @@ export class Tracing {
   /** Created at the first use, because a meter from before the start of the SDK never records anything. */
   private get instruments(): Instruments | undefined {
     const { metrics } = this.api
-    if (metrics !== undefined && !this.isClosed)
-      this.created ??= new Instruments(metrics.getMeter(SCOPE), this.options.lags)
+    if (metrics !== undefined && !this.isClosed) this.created ??= new Instruments(metrics.getMeter(SCOPE), this.options)
     return this.created
   }
 
