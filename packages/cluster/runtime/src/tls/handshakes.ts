@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net'
+import { clearTimeout, setImmediate, setTimeout } from 'node:timers'
 import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls'
 import type { RateLimitedLog } from '@millrace/base'
 import { closeAfterFailure } from './handshake-failures.ts'
@@ -6,6 +7,7 @@ import type { KeyWatch } from './key-watch.ts'
 
 /** The limits for the handshakes of one listener. */
 export interface HandshakeLimits {
+  /** A client has this long for its first message, and as long again for the rest once its turn has come. */
   readonly handshakeTimeoutMs: number
   /** The max pending handshakes. A further connection evicts the oldest, or is closed if that is not slow. */
   readonly maxHandshakes: number
@@ -41,6 +43,8 @@ export class Handshakes {
   private readonly server: Server
   /** By the address of the client, the oldest first. */
   private readonly unfinished = new Map<string, Unfinished>()
+  /** The connections whose first message has arrived and waits for its turn, the oldest first. */
+  private readonly queue: Socket[] = []
 
   constructor(deps: HandshakeDeps) {
     this.deps = deps
@@ -58,9 +62,35 @@ export class Handshakes {
   begin(socket: Socket, finished: Unfinished['finished']): void {
     if (socket.destroyed || !this.evictFor(socket)) return
     const remote = remoteEndpoint(socket)
+    const timeout = setTimeout(() => this.expire(socket), this.deps.limits.handshakeTimeoutMs).unref()
     this.unfinished.set(remote, { socket, finished, startMs: performance.now() })
-    socket.once('close', () => this.unfinished.delete(remote))
-    this.server.emit('connection', socket)
+    socket.once('close', () => {
+      clearTimeout(timeout)
+      this.unfinished.delete(remote)
+    })
+    // A client that sends nothing takes no turn. The TLS socket later reads what this one has buffered.
+    socket.once('readable', () => {
+      clearTimeout(timeout)
+      if (socket.readableLength === 0) socket.destroy()
+      else if (this.queue.push(socket) === 1) setImmediate(this.admit)
+    })
+  }
+
+  /**
+   * Begins one handshake in each turn of the event loop, so that requests are served between them. Signing the response
+   * to a client's first message blocks the thread for a millisecond or two.
+   */
+  private readonly admit = (): void => {
+    const socket = this.queue.shift() as Socket
+    if (this.queue.length > 0) setImmediate(this.admit)
+    if (!socket.destroyed) this.server.emit('connection', socket)
+  }
+
+  private expire(socket: Socket): void {
+    const { listener, log } = this.deps
+    const fields = { listener, remote: socket.remoteAddress, reason: 'TLS handshake timeout' }
+    log.warn(`tls/${listener}/timeout`, fields, 'closed a connection whose TLS handshake failed')
+    socket.destroy()
   }
 
   /** Closes a connection if there are too many: a slow one, because clients that only hold connections open must not keep others out, else the new one. */

@@ -221,6 +221,16 @@ describe('a listener with TLS', () => {
     expect(accepted).toEqual([])
   })
 
+  test('spreads handshakes that arrive together over many turns, and lets no silent connection delay them', async () => {
+    await listen(settingsOf(node, { clientAuth: 'none' }))
+    for (let count = 0; count < 60; count++) await connectSilently()
+    const clients = extra.slice(-40).map((socket) => connect({ socket, host: '127.0.0.1', ca: ca.certificate }))
+    for (const client of clients) client.on('error', () => {})
+    let turns = 0
+    for (; accepted.length < clients.length; turns++) await new Promise((resolve) => setImmediate(resolve))
+    expect(turns).toBeGreaterThanOrEqual(clients.length)
+  })
+
   test('begins no handshake on a connection that the node refuses', async () => {
     await listen(settingsOf(node, { clientAuth: 'none' }))
     onAccept = (stream) => stream.close()
