@@ -63,7 +63,10 @@ export class PackWriter {
 
   private copy(part: Uint8Array): void {
     if (this.bytes + part.length > this.buffer.length) {
-      const larger = new Uint8Array(Math.ceil(1.5 * (this.bytes + part.length)))
+      // Copying a large pack would block the broker, so it gets its full size early. Unused pages take no memory.
+      const needed = this.bytes + part.length
+      const fullBytes = needed > LIMITS.packBytes / 16 ? LIMITS.packBytes : 0
+      const larger = new Uint8Array(Math.ceil(1.5 * Math.max(needed, fullBytes)))
       larger.set(this.content)
       this.buffer = larger
     }
