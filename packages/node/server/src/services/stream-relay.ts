@@ -4,13 +4,15 @@ import type { Purpose, RunnerMethods, StreamEvents, StreamMethods } from './prot
 
 /** The most connections that wait for a process that is starting or busy. */
 const BACKLOG = 1000
+/** A connection that the process has opened may be this far ahead of it, so that fetching overlaps with decoding. */
+const READ_AHEAD_BYTES = 1024 * 1024
 
 /** Opens a connection to a node for the service process. */
 export type Connect = (to: Address, purpose: Purpose, handler: ByteHandler) => ByteStream
 
 /**
- * Relays the node's streams to one service process. A stream is paused until the process has taken its last chunk, so
- * a process that is stuck makes the node hold only one chunk per stream.
+ * Relays the node's streams to one service process. A client's connection is paused until the process has taken its
+ * last chunk, so a process that is stuck makes the node hold only one chunk for each.
  */
 export class StreamRelay {
   private readonly remote: Remote<StreamEvents & RunnerMethods>
@@ -21,7 +23,8 @@ export class StreamRelay {
   constructor(channel: Channel, connect: Connect) {
     this.remote = channel.remote()
     channel.serve({
-      connect: (id, to, purpose) => void this.streams.set(id, connect(to, purpose, this.handlerOf(id))),
+      connect: (id, to, purpose) =>
+        void this.streams.set(id, connect(to, purpose, this.handlerOf(id, READ_AHEAD_BYTES))),
       write: (id, bytes) =>
         new Promise((written) => {
           const stream = this.streams.get(id)
@@ -38,32 +41,43 @@ export class StreamRelay {
     const id = ++this.lastId
     this.streams.set(id, stream)
     this.waiting++
-    const accepted = this.remote.call('accept', service, id, stream.remote).finally(() => this.waiting--)
-    this.pauseUntil(id, accepted)
-    return this.handlerOf(id)
+    stream.pause()
+    this.remote
+      .call('accept', service, id, stream.remote)
+      .finally(() => this.waiting--)
+      .then(
+        () => stream.resume(),
+        () => stream.close(),
+      )
+    return this.handlerOf(id, 0)
   }
 
   close(): void {
     for (const stream of this.streams.values()) stream.close()
   }
 
-  private handlerOf(id: number): ByteHandler {
+  private handlerOf(id: number, windowBytes: number): ByteHandler {
+    let pendingBytes = 0
+    const count = (bytes: number): void => {
+      pendingBytes += bytes
+      if (pendingBytes > windowBytes) this.streams.get(id)?.pause()
+      else this.streams.get(id)?.resume()
+    }
     return {
       opened: () => this.remote.notify('opened', id, this.streams.get(id)?.certificateSubject),
-      data: (chunk) => this.pauseUntil(id, this.remote.call('data', id, Buffer.from(chunk))),
+      data: (chunk) => {
+        const { length } = chunk
+        count(length)
+        this.remote.call('data', id, Buffer.from(chunk)).then(
+          () => count(-length),
+          () => this.streams.get(id)?.close(),
+        )
+      },
       drained: () => {},
       closed: (why) => {
         this.streams.delete(id)
         this.remote.notify('closed', id, why)
       },
     }
-  }
-
-  private pauseUntil(id: number, taken: Promise<unknown>): void {
-    this.streams.get(id)?.pause()
-    taken.then(
-      () => this.streams.get(id)?.resume(),
-      () => this.streams.get(id)?.close(),
-    )
   }
 }
