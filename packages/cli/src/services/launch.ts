@@ -2,7 +2,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { errorMessage, type Logger, type MemoryUsers } from '@millrace/base'
 import { basicWorld } from '@millrace/runtime/basic-world'
-import { type ChannelMessage, type LaunchServices, ServiceSupervisor } from '@millrace/server/services'
+import { type ChannelMessage, type ServiceLauncher, ServiceSupervisor } from '@millrace/server/services'
 
 const MIB = 2 ** 20
 const HEAP_MIB = { min: 96, max: 2048 }
@@ -31,7 +31,7 @@ export function superviseServices(log: Logger, memory: SharedMemory): ServiceSup
   return new ServiceSupervisor({ ...basicWorld(), log }, launcher(memory))
 }
 
-function launcher(memory: SharedMemory): LaunchServices {
+function launcher(memory: SharedMemory): ServiceLauncher {
   const thirdMib = Math.floor((memory.limitBytes ?? Infinity) / 3 / MIB)
   const heapMib = Math.min(HEAP_MIB.max, Math.max(HEAP_MIB.min, thirdMib))
   return ({ message, exited }) => {

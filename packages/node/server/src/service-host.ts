@@ -10,11 +10,11 @@ import { NodeMigration, type NodeMigrationDeps } from './migration/node-migratio
 import { SourceIdentity } from './migration/source-identity.ts'
 import type { NodeConfig } from './node-config.ts'
 import { NodeScheduler } from './scheduler/node-scheduler.ts'
-import type { HttpServices, HttpServicesDeps } from './services/http-services.ts'
+import type { HttpServiceHost, HttpServiceHostDeps } from './services/http-services.ts'
 import type { NodeTiering } from './tiering/node-tiering.ts'
 import type { TieringNode } from './tiering/snapshots.ts'
 
-interface StartDeps extends Omit<HttpServicesDeps, 'config'> {
+interface StartDeps extends Omit<HttpServiceHostDeps, 'config'> {
   readonly broker: Broker
   /** Opens a client of the cluster from which topics are copied, instead of `migration.source.config`. */
   readonly openSource: (() => Promise<Client>) | undefined
@@ -24,9 +24,9 @@ interface StartDeps extends Omit<HttpServicesDeps, 'config'> {
 export class ServiceHost {
   /** Null before the node serves. */
   scheduler: NodeScheduler | null = null
-  private readonly config: HttpServicesDeps['config']
+  private readonly config: HttpServiceHostDeps['config']
   private readonly sourceFile: string | undefined
-  private http: HttpServices | null = null
+  private http: HttpServiceHost | null = null
   private listening: Promise<void> | null = null
   private tiering: NodeTiering | null = null
   private mirrors: NodeMigration | null = null
@@ -112,8 +112,8 @@ export class ServiceHost {
     return this.config.registry !== null || this.config.console !== null
   }
 
-  private async listen(deps: HttpServicesDeps): Promise<void> {
-    this.http = new (await httpServicesModule.get()).HttpServices(deps)
+  private async listen(deps: HttpServiceHostDeps): Promise<void> {
+    this.http = new (await httpServicesModule.get()).HttpServiceHost(deps)
     await this.http.start()
   }
 }

@@ -2,4 +2,4 @@
 export { Channel, type ChannelMessage } from './services/channel.ts'
 export { NODE_SERVICES, runServices } from './services/runner.ts'
 export type { RunningService, ServiceContext } from './services/service.ts'
-export { type LaunchServices, type ServiceDefinition, ServiceSupervisor } from './services/supervisor.ts'
+export { type ServiceLauncher, type ServiceDefinition, ServiceSupervisor } from './services/supervisor.ts'

@@ -61,7 +61,7 @@ test.each([
 ])('without checkPatterns, decoding runs no pattern of %j', async (keywords) => {
   await using server = await FakeRegistry.start()
   const registry = schemaRegistry({ url: server.url })
-  const anything = registry.json<unknown>({ schema: {} })
+  const anything = registry.json({ schema: {} })
   const reader = registry.jsonText({ type: 'JSON', schema: { type: 'object', ...keywords }, checkPatterns: false })
   const name = `${'a'.repeat(100)}.`
   const value = { name, [name]: 1 }

@@ -62,7 +62,11 @@ export async function startNodeRegistry(context: ServiceContext, settings: NodeS
     async close() {
       reports.cancel()
       const grace = sleep(SHUTDOWN_GRACE_MS, undefined, { ref: false })
-      await Promise.race([registry.close(), grace]).finally(() => client.close({ timeoutMs: 0 }))
+      try {
+        await Promise.race([registry.close(), grace])
+      } finally {
+        await client.close({ timeoutMs: 0 })
+      }
     },
   }
 }

@@ -16,9 +16,9 @@ import { Channel } from './channel.ts'
 import { nodeBridge, nodeSettings } from './node-bridge.ts'
 import type { BrokenRecords, NodeSettings } from './protocol.ts'
 import { NODE_SERVICES, runServices } from './runner.ts'
-import { type LaunchServices, type ServiceDefinition, ServiceSupervisor } from './supervisor.ts'
+import { type ServiceLauncher, type ServiceDefinition, ServiceSupervisor } from './supervisor.ts'
 
-export interface HttpServicesDeps {
+export interface HttpServiceHostDeps {
   readonly world: World
   readonly config: Pick<NodeConfig, 'registry' | 'console'>
   readonly openCluster: () => Promise<NodeCluster>
@@ -32,15 +32,15 @@ const NAMES = { 'schema-registry': 'schema registry', console: 'console' } as co
 type Kind = keyof typeof NAMES
 
 /** The node's side of its schema registry and its console: their listeners, health and metrics. */
-export class HttpServices {
-  private readonly deps: HttpServicesDeps
+export class HttpServiceHost {
+  private readonly deps: HttpServiceHostDeps
   private readonly supervisor: ServiceSupervisor
   /** The configured services, each with the reason why the node runs without it, or null. */
   private readonly failures = new Map<Kind, string | null>()
   private readonly responses = new Map<string, number>()
   private broken: BrokenRecords = { count: 0, firstOffset: -1 }
 
-  constructor(deps: HttpServicesDeps) {
+  constructor(deps: HttpServiceHostDeps) {
     this.deps = deps
     this.supervisor = deps.supervisor ?? new ServiceSupervisor(deps.world, inProcess(deps.world))
   }
@@ -130,7 +130,7 @@ export class HttpServices {
 }
 
 /** Runs the services in the node's own process and world, as the test cluster does. */
-function inProcess(world: World): LaunchServices {
+function inProcess(world: World): ServiceLauncher {
   return ({ message: deliver }) => {
     const channel = new Channel((message) => world.timers.endOfTurn(() => deliver(message)))
     runServices(channel, world, NODE_SERVICES)

@@ -30,7 +30,7 @@ const STOP_TIMEOUT_US = 1.5 * SECOND_US
 export type RestartReason = 'unresponsive' | 'out-of-memory' | 'crashed'
 
 /** Starts a process that calls `runServices`. */
-export type LaunchServices = (events: {
+export type ServiceLauncher = (events: {
   readonly message: (message: ChannelMessage) => void
   readonly exited: (reason: RestartReason, detail: string) => void
 }) => ServiceProcess
@@ -76,7 +76,7 @@ export class ServiceSupervisor {
   /** Why the last process ended, until its successor responds. */
   outage: string | null = null
   private readonly world: Pick<World, 'clock' | 'timers' | 'log'>
-  private readonly launch: LaunchServices
+  private readonly launch: ServiceLauncher
   private readonly limitedLog: RateLimitedLog
   private readonly listeners = new Map<ServiceDefinition, Listener[]>()
   /** The services that each new process starts. */
@@ -88,7 +88,7 @@ export class ServiceSupervisor {
   private failures = 0
   private stopping: Promise<void> | null = null
 
-  constructor(world: Pick<World, 'clock' | 'timers' | 'log'>, launch: LaunchServices) {
+  constructor(world: Pick<World, 'clock' | 'timers' | 'log'>, launch: ServiceLauncher) {
     this.world = world
     this.launch = launch
     this.limitedLog = new RateLimitedLog(world.log, world.clock)
