@@ -72,7 +72,8 @@ export class Scheduler {
 
   constructor(prefetchBytes: number, opened: Scheduler['opened'], maxTaskBytes = Number.POSITIVE_INFINITY) {
     this.maxTaskBytes = maxTaskBytes
-    this.half = prefetchBytes / 2
+    // The reserve cannot be subtracted from an infinite limit.
+    this.half = Math.min(prefetchBytes, Number.MAX_SAFE_INTEGER) / 2
     this.opened = opened
   }
 
