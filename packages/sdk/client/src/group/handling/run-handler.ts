@@ -110,7 +110,11 @@ export async function runHandler<K, V>(
   // Also while the consumer closes, because it may have records to drain.
   void fetchLoop.until(begin)
   await fetchLoop.until(() => fetchLoop.isStopped)
-  await deps.close().finally(() => Promise.all([deadLetters?.close(), retries?.close()]))
+  try {
+    await deps.close()
+  } finally {
+    await Promise.all([deadLetters?.close(), retries?.close()])
+  }
 }
 
 /** `fetched` differs from `raw` for a delayed retry: it is the record in the retry topic. */
