@@ -36,6 +36,8 @@ export interface Schedule {
 export interface NetworkFaults {
   readonly delayMinUs: number
   readonly delayMeanUs: number
+  /** The speed of each link. The default is 125, which is 1 Gbit/s. */
+  readonly bytesPerUs?: number
   /** A message is lost and never retransmitted, which breaks its stream. */
   readonly breakPer10k: number
   /** A message is lost and retransmitted by TCP. It arrives late by `retransmitMeanUs` on average. */

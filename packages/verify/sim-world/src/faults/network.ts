@@ -56,10 +56,10 @@ export class Link {
 
   /** How long a packet of this size takes if it is not lost. */
   delayUs(bytes = 0): number {
-    const { delayMinUs, delayMeanUs } = this.faults
+    const { delayMinUs, delayMeanUs, bytesPerUs = BYTES_PER_US } = this.faults
     const spread = Math.max(0, delayMeanUs - delayMinUs)
     const wait = Math.max(0, this.clogUntilUs - this.schedule.nowUs)
-    return wait + this.distanceUs + delayMinUs + this.random.below(2 * spread + 1) + Math.ceil(bytes / BYTES_PER_US)
+    return wait + this.distanceUs + delayMinUs + this.random.below(2 * spread + 1) + Math.ceil(bytes / bytesPerUs)
   }
 
   /** The same, but the packet may be lost: it arrives later after a retransmission, or never, which is null. */

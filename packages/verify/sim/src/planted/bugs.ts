@@ -5,6 +5,7 @@ import { CONTROLLER_BUGS } from './controller-bugs.ts'
 import { FETCH_SESSION_BUGS } from './fetch-session-bugs.ts'
 import { GROUP_BUGS } from './group-bugs.ts'
 import { IDENTITY_BUGS } from './identity-bugs.ts'
+import { IO_BUGS } from './io-bugs.ts'
 import { LIMIT_BUGS } from './limit-bugs.ts'
 import { MIGRATION_BUGS } from './migration-bugs.ts'
 import { MOVE_BUGS } from './move-bugs.ts'
@@ -26,6 +27,7 @@ export const BUG_GROUPS: ReadonlyMap<string, readonly PlantedBug[]> = new Map([
   ['controller', CONTROLLER_BUGS],
   ['identity', IDENTITY_BUGS],
   ['storage', STORAGE_BUGS],
+  ['io', IO_BUGS],
   ['producer', PRODUCER_BUGS],
   ['group', GROUP_BUGS],
   ['fetch-session', FETCH_SESSION_BUGS],

@@ -9,10 +9,13 @@ import type { ScenarioDeps, ScenarioRun } from './scenario-run.ts'
 const S = 1_000_000
 const SMALL_TOPIC = 'small'
 const SEND_INTERVAL_MS = 10
+const REPLAY_OFFSET_MS = 100
+/** The links have 10 Gbit/s, so that the disks are the bottleneck. */
+const FAST_LINKS = { delayMinUs: 50, delayMeanUs: 100, bytesPerUs: 1_250 }
 /** The p99 of the small producer may be as long as the disk takes for these bytes, plus these round trips to it. */
 const ALLOWED_LATENCY = { bytes: 4 * MIB, roundTrips: 6 }
-/** The jobs may take this for each neighbor. One alone has the disk transfer at most 128 MiB. */
-const ALLOWED_DURATION = { bytes: 256 * MIB, roundTrips: 200 }
+/** The jobs may take this for each neighbor. Compaction transfers 85 MiB, with a fifth of the disk beside a replay. */
+const ALLOWED_DURATION = { bytes: 384 * MIB, roundTrips: 200 }
 
 /**
  * A small producer writes at a steady rate while its neighbors use the full speed of the same disks. Its latency must
@@ -65,7 +68,8 @@ export class BusyDisksRun implements ScenarioRun {
     for (const neighbor of plan.neighbors) this.jobs.set(neighbor, await PREPARE[neighbor](this.neighborDeps()))
     // A checkpoint writes the prepared topics to the disks meanwhile.
     await process.sleep(12_000)
-    const { cluster, schedule } = this.deps
+    const { cluster, network, schedule } = this.deps
+    network.faults = { ...network.faults, ...FAST_LINKS }
     for (const { machine } of cluster.nodes)
       for (const path of ['/data', '/more']) machine.storage.setSpeed(plan.speed, path)
     const producer = client.producer({ lingerMs: 0 })
@@ -99,7 +103,12 @@ export class BusyDisksRun implements ScenarioRun {
     await job()
     this.jobs.delete(neighbor)
     trace.add('programs', `${neighbor} took ${Math.round((schedule.nowUs - beganUs) / 1_000)} ms`)
-    if (neighbor === 'replay') while (this.jobs.size > 0) await job()
+    if (neighbor !== 'replay') return
+    // Two consumers overlap, so that the others cannot live on the pauses between two replays.
+    const repeat = async (): Promise<void> => {
+      while (this.jobs.size > 0) await job()
+    }
+    await Promise.all([repeat(), this.process.sleep(REPLAY_OFFSET_MS).then(repeat)])
   }
 
   private checkLatency(fromUs: number, toUs: number): void {
