@@ -49,7 +49,10 @@ export class Committer {
   ended: Promise<unknown> = Promise.resolve()
   private readonly deps: CommitterDeps
   private readonly queue = new CommitQueue<Commit>((commits) => this.send(commits))
-  private readonly commitTimes = new WeakMap<OwnedPartition, number>()
+  private readonly lastCommits = new WeakMap<
+    OwnedPartition,
+    { readonly sent: UncommittedOffset; readonly atMs: number }
+  >()
 
   constructor(deps: CommitterDeps) {
     this.deps = deps
@@ -129,7 +132,13 @@ export class Committer {
 
   /** When this ownership last committed an offset, apart from renewals, in milliseconds of the client's clock. */
   committedAt(owner: OwnedPartition): number {
-    return this.commitTimes.get(owner) ?? Number.NEGATIVE_INFINITY
+    return this.lastCommits.get(owner)?.atMs ?? Number.NEGATIVE_INFINITY
+  }
+
+  /** The last commit of this ownership, unless a later one has an unknown outcome. */
+  lastCommit(owner: OwnedPartition): UncommittedOffset | null {
+    const sent = this.lastCommits.get(owner)?.sent
+    return sent?.offset === owner.committed ? sent : null
   }
 
   /** Records that the group has committed an offset. */
@@ -137,7 +146,7 @@ export class Committer {
     if (!isOfPresentTopic(pending)) return
     pending.owner.committed = pending.offset
     pending.owner.mustCommitStart = false
-    this.commitTimes.set(pending.owner, this.deps.world.now())
+    this.lastCommits.set(pending.owner, { sent: pending, atMs: this.deps.world.now() })
   }
 
   private commitTarget(owner: OwnedPartition): Omit<UncommittedOffset, 'offset'> {

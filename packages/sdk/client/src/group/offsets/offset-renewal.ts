@@ -32,6 +32,8 @@ export interface OffsetRenewalDeps {
  */
 export class OffsetRenewal {
   private readonly deps: OffsetRenewalDeps
+  /** The last offset that was renewed while the member and the coordinator agreed on it. */
+  private readonly renewed = new WeakMap<OwnedPartition, number>()
 
   constructor(deps: OffsetRenewalDeps) {
     this.deps = deps
@@ -69,6 +71,11 @@ export class OffsetRenewal {
       const stored = due.flatMap((target) => {
         const found = responses.get(partitionName(target))
         if (found === undefined || found instanceof KafkaError || found.offset < 0) return []
+        const { owner } = target
+        const last = committer.lastCommit(owner)
+        // A renewal that timed out has arrived late, and has undone a newer commit.
+        if (last !== null && last.offset > found.offset && this.renewed.get(owner) === found.offset) return last
+        if (found.offset === owner.committed) this.renewed.set(owner, found.offset)
         return {
           ...target,
           offset: found.offset,
