@@ -1,5 +1,5 @@
 import { copyFileSync } from 'node:fs'
-import { connect as connectTcp } from 'node:net'
+import { connect as connectTcp, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { connect, type ConnectionOptions, type TLSSocket } from 'node:tls'
 import {
@@ -224,7 +224,9 @@ describe('a listener with TLS', () => {
   test('spreads handshakes that arrive together over many turns, and lets no silent connection delay them', async () => {
     await listen(settingsOf(node, { clientAuth: 'none' }))
     for (let count = 0; count < 60; count++) await connectSilently()
-    const clients = extra.slice(-40).map((socket) => connect({ socket, host: '127.0.0.1', ca: ca.certificate }))
+    const clients = (extra.slice(-40) as Socket[]).map((socket) =>
+      connect({ socket, host: '127.0.0.1', ca: ca.certificate }),
+    )
     for (const client of clients) client.on('error', () => {})
     let turns = 0
     for (; accepted.length < clients.length; turns++) await new Promise((resolve) => setImmediate(resolve))
