@@ -220,11 +220,17 @@ class PendingProduce extends Deadline {
     this.countDown()
   }
 
-  /** The logs copy the batches at the end of this turn. If one of them has to wait, the frame is left to the garbage collector. */
+  /**
+   * The logs copy the batches at the end of this turn, or when their disks admit them. If one of them waits for another
+   * reason, the frame is left to the garbage collector.
+   */
   private recycleIfWritten(frame: Uint8Array): void {
     const { replicas } = this
     this.deps.broker.world.timers.endOfTurn(() => {
-      if (replicas.every((replica) => replica === null || !replica.produced.hasStaged)) recycle(frame)
+      const waiting = replicas.filter((replica) => replica?.produced.hasStaged === true)
+      let waits = waiting.length
+      if (waits === 0) recycle(frame)
+      for (const replica of waiting) replica?.produced.awaitDrain(() => --waits === 0 && recycle(frame))
     })
   }
 

@@ -62,6 +62,22 @@ describe('Produce', () => {
     expect([replica.batches.length, new Set(replica.batches.map(({ buffer }) => buffer)).size]).toEqual([2, buffers])
   })
 
+  test('reuses the memory of a request that has waited for the disk once its batch is written', () => {
+    const { world, broker, connect } = harness()
+    const [replica] = broker.topic('t') as [FakeReplica]
+    const behind: (() => void)[] = (replica.behind = [])
+    const client = connect()
+    const send = (): unknown => {
+      const frame = client.frame(ProduceApi, 9, produceRequest('t', batch(['a'.repeat(100_000)])))
+      client.end.send(frame.subarray(0, 1_000), frame.subarray(1_000))
+      world.time.pass(1)
+      return replica.batches.at(-1)?.buffer
+    }
+    const buffers = new Set([send(), send()])
+    for (const drained of behind.splice(0)) drained()
+    expect([buffers.size, buffers.has(send())]).toEqual([2, true])
+  })
+
   describe('lets others be served while it checks many records', () => {
     /** Each partition takes five milliseconds. */
     const slow = () => {
