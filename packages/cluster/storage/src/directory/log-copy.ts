@@ -267,7 +267,7 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
           copy.size += bytes.length
           this.target.space.wrote(bytes.length)
           // A long file is synced in parts, so that the journal of the target never waits behind much data.
-          if (scheduled(to).syncs.isDue('copy')) this.sync(to, ended)
+          if (scheduled(to).syncs.isFull('copy')) this.sync(to, ended)
           else ended(null)
         })
     this.options.acquire(end - copy.size, (maxBytes) => this.guard(copyChunk(maxBytes))(next))

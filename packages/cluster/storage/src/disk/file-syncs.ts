@@ -54,9 +54,9 @@ export class FileSyncs {
     return this.#call === null && this.#requests.length === 0
   }
 
-  /** Whether the dirty bytes are more than one call of the class should transfer. */
-  isDue(ioClass: IoClass): boolean {
-    return this.#io.shares.piece(ioClass, this.#dirtyBytes) < this.#dirtyBytes
+  /** Whether the dirty bytes are all that the class may have in flight. Writeback begins at half as many. */
+  isFull(ioClass: IoClass): boolean {
+    return this.#io.shares.fit(ioClass, this.#dirtyBytes + 1) <= this.#dirtyBytes
   }
 
   appended(bytes: number): void {
@@ -85,7 +85,8 @@ export class FileSyncs {
 
   #dueWriteback(): IoClass | undefined {
     const ioClass = this.#writeback?.ioClass
-    return ioClass !== undefined && (this.#blocked.size > 0 || this.isDue(ioClass)) ? ioClass : undefined
+    if (ioClass === undefined || this.#blocked.size > 0) return ioClass
+    return this.#io.shares.piece(ioClass, this.#dirtyBytes) < this.#dirtyBytes ? ioClass : undefined
   }
 
   #scheduleWriteback(): void {

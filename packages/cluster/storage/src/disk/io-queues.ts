@@ -50,8 +50,6 @@ interface ClassQueue<Request> {
 interface RunningCall {
   readonly beganUs: number
   readonly bytes: number
-  /** The bytes of all calls in flight when it began, including its own. */
-  readonly loadBytes: number
 }
 
 /**
@@ -70,6 +68,8 @@ export class IoQueues<Request extends IoRequest> {
   }))
   readonly #running = new Map<Request, RunningCall>()
   #bytes = 0
+  /** The most bytes in flight since the last commit began. A call that begins just after it may still overtake it. */
+  #commitLoadBytes = 0
   #sharedThreads = MAX_THREADS - IO_CLASSES.length
 
   /** Whether `adapt` could change the window. */
@@ -116,7 +116,7 @@ export class IoQueues<Request extends IoRequest> {
       if (queue.calls > 0 && (queue.calls === queue.threads || this.#sharedThreads === 0)) continue
       const request = queue.waiting.values().next().value as Request
       // A disk also limits its operations per second, so a small call costs more than its bytes.
-      const bytes = queue.weight === 0 ? 0 : Math.ceil(Math.max(request.bytes(), this.window.minBytes / 16))
+      const bytes = queue.weight === 0 ? 0 : Math.ceil(Math.max(request.bytes(), this.window.minBytes / 32))
       // Half of the call must fit, because the share may have shrunk since the piece was cut.
       if (queue.bytes > 0 && queue.bytes + bytes / 2 > this.#share(queue)) {
         this.window.markLimiting()
@@ -126,7 +126,8 @@ export class IoQueues<Request extends IoRequest> {
       if (queue.calls++ > 0) this.#sharedThreads--
       queue.bytes += bytes
       this.#bytes += bytes
-      this.#running.set(request, { beganUs: nowUs, bytes, loadBytes: this.#bytes })
+      this.#running.set(request, { beganUs: nowUs, bytes })
+      this.#commitLoadBytes = Math.max(this.#bytes, request.ioClass === 'commit' ? 0 : this.#commitLoadBytes)
       return request
     }
     return null
@@ -140,7 +141,8 @@ export class IoQueues<Request extends IoRequest> {
     if (--queue.calls > 0) this.#sharedThreads++
     queue.bytes -= call.bytes
     this.#bytes -= call.bytes
-    if (request.ioClass === 'commit' && request.bytes() > 0) this.window.onCommit(nowUs - call.beganUs, call.loadBytes)
+    if (request.ioClass === 'commit' && request.bytes() > 0)
+      this.window.onCommit(nowUs - call.beganUs, this.#commitLoadBytes)
   }
 
   /** Adapts the window to the calls that have not ended by `nowUs`. Returns the time until the next step. */
@@ -148,9 +150,9 @@ export class IoQueues<Request extends IoRequest> {
     const { window } = this
     let commitAgeUs = 0
     let callAgeUs = 0
-    for (const [{ ioClass }, { beganUs, bytes, loadBytes }] of this.#running) {
+    for (const [{ ioClass }, { beganUs, bytes }] of this.#running) {
       if (bytes > 0) callAgeUs = Math.max(callAgeUs, nowUs - beganUs)
-      if (ioClass === 'commit' && window.isLoaded(loadBytes)) commitAgeUs = nowUs - beganUs
+      if (ioClass === 'commit' && window.isLoaded(this.#commitLoadBytes)) commitAgeUs = nowUs - beganUs
     }
     window.adapt(nowUs, { commitAgeUs, callAgeUs })
     // The steps become rare while the disk hangs.
@@ -167,6 +169,6 @@ export class IoQueues<Request extends IoRequest> {
     let weights = 0
     for (const queue of this.#list) if (queue === own || queue.calls + queue.waiting.size > 0) weights += queue.weight
     const { bytes, minBytes } = this.window
-    return Math.floor(Math.max((bytes * own.weight) / weights, bytes - (this.#bytes - own.bytes), minBytes / 4))
+    return Math.floor(Math.max((bytes * own.weight) / weights, bytes - (this.#bytes - own.bytes), minBytes / 8))
   }
 }

@@ -1,19 +1,19 @@
 import { LIMITS } from '@millrace/base'
 
-/** Other I/O may delay a commit by this much, or by the disk's own latency if that is higher. */
-const ALLOWED_DELAY_US = 5000
+/** Other I/O may delay a commit by this much, or by one and a half times the floor if that is more. */
+const ALLOWED_DELAY_US = 6000
 /** A sync is several requests in a row, so calls other than commits may take this many times as long. */
 const SLOW_CALL_FACTOR = 4
 /** After such a slow call the window does not grow for this many times the call's duration. */
 const HOLD_FACTOR = 4
 const GROWTH = 1.02
 const SHRINKAGE = 0.75
-/** The floor is a moving average over about this many undisturbed commits. */
+/** The floor is a moving average over about this many commits. */
 const FLOOR_SAMPLES = 16
 
 /** What is in flight at one moment. */
 export interface IoLoad {
-  /** The age of the running commit if it began on a loaded disk, or 0. */
+  /** The age of the running commit if the disk is loaded, or 0. */
   readonly commitAgeUs: number
   /** The age of the oldest call that transfers data, or 0. */
   readonly callAgeUs: number
@@ -24,7 +24,7 @@ export interface IoLoad {
  * and grows while it limits some work. It does no I/O and has no clock.
  */
 export class IoWindow {
-  readonly minBytes = LIMITS.ioWindowBytes / 2
+  readonly minBytes = LIMITS.ioWindowBytes
   readonly maxBytes = LIMITS.ioWindowBytes * 32
   #bytes = LIMITS.ioWindowBytes
   /** The usual latency of a commit that a smaller window would not make faster. */
@@ -40,7 +40,7 @@ export class IoWindow {
 
   /** A commit is overdue after this time. */
   get targetUs(): number {
-    return this.#floorUs + Math.max(ALLOWED_DELAY_US, this.#floorUs)
+    return this.#floorUs + Math.max(ALLOWED_DELAY_US, 1.5 * this.#floorUs)
   }
 
   /** Whether work has waited for the window, or was cut to fit it, since the last `adapt`. */
@@ -54,13 +54,15 @@ export class IoWindow {
 
   /** Whether this many bytes in flight can be the reason for a slow commit. */
   isLoaded(bytes: number): boolean {
-    return bytes >= this.minBytes / 2
+    return bytes >= this.minBytes / 4
   }
 
-  /** Learns the floor from a commit that began with `loadBytes` in flight. A single outlier raises it only a little. */
+  /** Learns the floor from a commit that ran with `loadBytes` in flight. A single outlier raises it only a little. */
   onCommit(tookUs: number, loadBytes: number): void {
-    if (tookUs < this.#floorUs || !this.isLoaded(loadBytes) || this.#bytes === this.minBytes)
-      this.#floorUs += (Math.min(tookUs, this.targetUs) - this.#floorUs) / Math.min(++this.#floorSamples, FLOOR_SAMPLES)
+    const isFaster = tookUs < this.#floorUs
+    if (!isFaster && this.isLoaded(loadBytes) && this.#bytes > this.minBytes) return
+    const samples = Math.min(++this.#floorSamples, FLOOR_SAMPLES)
+    this.#floorUs += (Math.min(tookUs, this.targetUs) - this.#floorUs) / samples
   }
 
   /** Makes one step. Call it about twice per `targetUs` while the disk is loaded or the window is limiting. */

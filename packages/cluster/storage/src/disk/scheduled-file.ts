@@ -116,7 +116,7 @@ export class ScheduledFile implements File {
 
   #read(ioClass: IoClass, at: number, into: Uint8Array, done: Done<number>): void {
     for (const output of this.#view.outputs)
-      if (output.isDue(ioClass)) return output.awaitWriteback(() => this.#read(ioClass, at, into, done))
+      if (output.isFull(ioClass)) return output.awaitWriteback(() => this.#read(ioClass, at, into, done))
     const continued = this.#cached.findIndex(({ from, to }) => from <= at && at <= to && into.length <= 2 * (to - from))
     if (continued >= 0) this.#cached.splice(continued, 1)
     this.#readPieces(continued >= 0 ? 'cached' : ioClass, at, into, done)

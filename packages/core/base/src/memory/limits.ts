@@ -69,7 +69,7 @@ export const LIMIT_TABLE = {
    * the five default batches that a producer has in flight, and less than one nearly full batch of 128 KiB.
    */
   largeAppendBytes: limit(96 * KIB, 1),
-  /** The bytes that a disk may have in flight at first. The window adapts between half and 32 times as much. */
+  /** The bytes that a disk may have in flight at least. The window grows up to 32 times as much. */
   ioWindowBytes: limit(MIB, 4 * KIB),
   /** The journal's next checkpoint begins after this many bytes of large appends, because a start after a crash reads them. */
   largeAppendCheckpointBytes: limit(256 * MIB, KIB),
