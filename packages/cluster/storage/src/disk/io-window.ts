@@ -59,10 +59,14 @@ export class IoWindow {
 
   /** Learns the floor from a commit that ran with `loadBytes` in flight. A single outlier raises it only a little. */
   onCommit(tookUs: number, loadBytes: number): void {
-    const isFaster = tookUs < this.#floorUs
-    if (!isFaster && this.isLoaded(loadBytes) && this.#bytes > this.minBytes) return
+    // Pieces that were cut for a larger window may still be in flight, and their delay is not part of the floor.
+    const isMinimal = this.#bytes === this.minBytes && loadBytes <= 1.5 * this.minBytes
+    const isDisturbed = tookUs >= this.#floorUs && this.isLoaded(loadBytes)
+    if (isDisturbed && !isMinimal) return
+    // Half of a latency that the smallest window cannot prevent is enough to raise the target above it.
+    const sampleUs = isDisturbed ? Math.max(this.#floorUs, tookUs / 2) : tookUs
     const samples = Math.min(++this.#floorSamples, FLOOR_SAMPLES)
-    this.#floorUs += (Math.min(tookUs, this.targetUs) - this.#floorUs) / samples
+    this.#floorUs += (Math.min(sampleUs, this.targetUs) - this.#floorUs) / samples
   }
 
   /** Makes one step. Call it about twice per `targetUs` while the disk is loaded or the window is limiting. */
