@@ -130,7 +130,7 @@ export class Scheduler {
 
   /** Counts the duration of a task against its topic. The clock is read only if another topic has records. */
   charge({ cursor, startedMs }: Task, clock: { now(): number }): void {
-    if (this.waiting.isContended) this.waiting.charge(cursor, clock.now() - startedMs)
+    if (this.waiting.isContended) this.waiting.charge(cursor.topic, clock.now() - startedMs)
   }
 
   /** Whether a partition that is being revoked has no more work. */

@@ -1,5 +1,8 @@
 /** After a very long call, a topic waits for at most this much handler time of each other topic. */
 const MAX_LEAD_MS = 1_000
+/** A call that takes longer than this and than all recent ones of its topic has stalled. */
+const MIN_STALL_MS = 100
+const PEAK_DECAY = 0.99
 
 interface Topic<Cursor> {
   /** Its cursors that have records, in round-robin order. */
@@ -19,6 +22,8 @@ export class Turns<Cursor extends { readonly topic: string; readonly queue: { re
   private readonly order: Topic<Cursor>[] = []
   /** The used time of the topic that was served last. One that was idle or blocked continues from here. */
   private servedMs = 0
+  /** The duration of each topic's longest recent call. It decays with each further call. */
+  private readonly peaksMs = new Map<string, number>()
 
   get cursors(): Cursor[] {
     return this.order.flatMap(({ cursors }) => [...cursors])
@@ -46,7 +51,7 @@ export class Turns<Cursor extends { readonly topic: string; readonly queue: { re
         if (result !== null) {
           if (cursors.size > 1 && cursors.delete(cursor)) cursors.add(cursor)
           this.servedMs = Math.max(this.servedMs, usedMs)
-          if (this.isContended) this.charge(cursor, 0)
+          if (this.isContended) this.advance(cursor.topic, 0)
           return result
         }
         if (cursor.queue.isEmpty) cursors.delete(cursor)
@@ -58,9 +63,16 @@ export class Turns<Cursor extends { readonly topic: string; readonly queue: { re
     return null
   }
 
-  /** Adds handler time to the topic of a cursor, and moves it behind all that have used no more. */
-  charge(cursor: Cursor, durationMs: number): void {
-    const topic = this.byName.get(cursor.topic)
+  /** Counts a call against its topic. A single stall counts only in part, or the topic would wait as long again. */
+  charge(name: string, durationMs: number): void {
+    const peakMs = this.peaksMs.get(name) ?? 0
+    this.peaksMs.set(name, Math.max(durationMs, PEAK_DECAY * peakMs))
+    this.advance(name, Math.min(durationMs, Math.max(MIN_STALL_MS, peakMs)))
+  }
+
+  /** Adds handler time to a topic, and moves it behind all that have used no more. */
+  private advance(name: string, durationMs: number): void {
+    const topic = this.byName.get(name)
     if (topic === undefined) return
     topic.usedMs = Math.min(Math.max(topic.usedMs, this.servedMs) + durationMs, this.servedMs + MAX_LEAD_MS)
     this.order.splice(this.order.indexOf(topic), 1)

@@ -13,13 +13,8 @@ interface TopicJobs {
   readonly topic: string
   readonly queue: JobSet
   readonly prefetch: Prefetch
-  /** The duration of its longest recent attempt. It decays with each further attempt. */
-  peakMs: number
 }
 
-const PEAK_DECAY = 0.99
-/** An attempt that takes longer than this and than all recent ones of its topic has stalled. */
-const MIN_STALL_MS = 100
 const UNKNOWN_TOPIC: TopicDemand = { extra: 0, tolerated: 0 }
 
 /** The jobs that wait for a slot. Each topic has its own prefetch limit, and an equal share of the handlers' time. */
@@ -61,11 +56,9 @@ export class WaitingJobs {
     return this.turns.next(({ queue }) => queue.values().next().value ?? null)
   }
 
-  /** Counts an attempt against its topic. A single stall counts only in part, or the topic would wait as long again. */
+  /** Counts an attempt against its topic. */
   charge(job: Job, durationMs: number): void {
-    const own = this.topicOf(job)
-    if (this.turns.isContended) this.turns.charge(own, Math.min(durationMs, Math.max(MIN_STALL_MS, own.peakMs)))
-    own.peakMs = Math.max(durationMs, PEAK_DECAY * own.peakMs)
+    if (this.turns.isContended) this.turns.charge(job.topic, durationMs)
   }
 
   finished(job: Job, startMs: number, nowMs: number): void {
@@ -93,7 +86,6 @@ export class WaitingJobs {
       topic,
       queue: new JobSet(),
       prefetch: new Prefetch(this.concurrency),
-      peakMs: 0,
     }))
   }
 }
