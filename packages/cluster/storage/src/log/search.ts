@@ -6,6 +6,7 @@ import {
   hasUnknownMaximum,
   lastOffset,
   batchMaxTimestamp,
+  maxTimestamp,
   nextOffset,
   recordCount,
   repairCompacted,
@@ -261,11 +262,13 @@ export class LogSearch {
     let found: BatchLocation | null = null
     let straddling: BatchLocation | null = null
     let previous: BatchLocation | null = null
-    let first = -1
+    let matchesIndex = start.lastOffset < 0
     let expected = -1
     let problem: string | null = null
     const visit: VisitBatch = (bytes, at, position, size) => {
-      if (position === start.position) first = segment.relative(lastOffset(bytes, at))
+      if (position === start.position) matchesIndex ||= segment.relative(lastOffset(bytes, at)) === start.lastOffset
+      // Only a time index that has lost entries rules out a batch that is late enough.
+      if (position === rise.position && position > 0 && maxTimestamp(bytes, at) >= timestamp) matchesIndex = false
       problem = this.checkHeader(bytes, at, expected)
       if (problem !== null) return false
       expected = nextOffset(bytes, at)
@@ -284,7 +287,6 @@ export class LogSearch {
     const isStale = this.watchTruncation()
     this.walk(segment, { from: start.position, checkCrc: true, visit }, (error, end) => {
       if (error !== null) return done(error, null)
-      const matchesIndex = start.lastOffset < 0 || first === start.lastOffset
       if (!matchesIndex && query.rebuildsLeft-- > 0) return this.withIndex('rebuild', segmentQuery)
       if (problem !== null) return done(checkDamage(damageAt(segment, { ...end, detail: problem })), null)
       if (end.why === 'damage') return done(checkDamage(damageAt(segment, end)), null)

@@ -371,9 +371,15 @@ export class Segment implements FileOwner {
     const position = entry.int32(0, 4)
     const end = this.batchEnd(file, { position, lastOffset: entry.int32(0, 0) })
     if (end === null) return null
-    if (time.count > 0) return { ...end, maxTimestamp: time.int64(0, 0), offsetOfMax: time.int32(0, 8) }
+    const header = readHeader(file, position)
+    if (time.count > 0) {
+      const max = time.int64(0, 0)
+      // A time index that has lost its last entries does not cover the batch.
+      return maxTimestamp(header, 0) > max ? null : { ...end, maxTimestamp: max, offsetOfMax: time.int32(0, 8) }
+    }
     // The time index of records without timestamps is empty, but so is one that has lost its entries.
-    const isComplete = times.fileBytes === 0 && !hasTimestamp(file, 0) && !hasTimestamp(file, position)
+    const isComplete =
+      times.fileBytes === 0 && [readHeader(file, 0), header].every((one) => batchMaxTimestamp(one, 0) < 0)
     return isComplete ? { ...end, maxTimestamp: -1, offsetOfMax: 0 } : null
   }
 
@@ -550,10 +556,10 @@ export function walkSegment(
   walk(null)
 }
 
-function hasTimestamp(file: File, position: number): boolean {
+function readHeader(file: File, position: number): Uint8Array {
   const header = new Uint8Array(BATCH_HEADER_BYTES)
   readSegmentBlocking(file, position, header)
-  return batchMaxTimestamp(header, 0) >= 0
+  return header
 }
 
 /** Returns null if the file cannot be read. */

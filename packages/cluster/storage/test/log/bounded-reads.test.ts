@@ -5,6 +5,7 @@ import { batchAt, createLog, type Opened, openDirectory, SMALL } from '../log-fi
 import { SimWorld, TestRandom } from '../sim-world.ts'
 
 const BATCHES = 500
+const TIME_INDEX = '/data/topic-0/00000000000000000000.timeindex'
 const CONFIG = { ...SMALL, segmentBytes: 128 * 1024, indexIntervalBytes: 1024 }
 
 /** Stretches of random lengths whose timestamps are missing, constant or rising. */
@@ -18,12 +19,12 @@ function randomTimestamps(seed: number): number[] {
   return timestamps.slice(0, BATCHES)
 }
 
-function restarted(timestamps: readonly number[], lostFile?: string): Opened & { log: PartitionLog } {
+function restarted(timestamps: readonly number[], damage?: (world: SimWorld) => void): Opened & { log: PartitionLog } {
   const before = openDirectory(new SimWorld(1))
   const { log: written } = createLog(before, CONFIG)
   timestamps.forEach((timestamp, at) => written.append([batchAt({ at, bytes: 400, timestamp })], 0))
   before.world.awaitCall<void>((done) => before.directory.close(done))
-  if (lostFile !== undefined) before.world.disk.drop(lostFile)
+  damage?.(before.world)
   const opened = openDirectory(new SimWorld(2, before.world.disk))
   const log = opened.found.logs[0] as PartitionLog
   log.configure(CONFIG)
@@ -67,7 +68,17 @@ it.each<[string, number[]]>([
 
 it('a lost time index is not taken for that of records without timestamps', () => {
   const timestamps = Array.from({ length: 50 }, (_, at) => (at === 20 ? 7 : -1))
-  const { world, log } = restarted(timestamps, '/data/topic-0/00000000000000000000.timeindex')
+  const { world, log } = restarted(timestamps, ({ disk }) => disk.drop(TIME_INDEX))
   log.append([batchAt({ at: log.endOffset, timestamp: 3 })], 0)
   expect(world.awaitCall<TimestampHit | null>((done) => log.maxTimestamp(done))?.offset).toBe(20)
+})
+
+it.each([0, 1])('a search skips no record if the time index has lost its last entries, after %i appends', (appends) => {
+  using _limits = overrideLimits({ segmentChunkBytes: 2048, unindexedBytes: 2048 })
+  const timestamps = Array.from({ length: 200 }, (_, at) => at)
+  const { world, log } = restarted(timestamps, ({ disk }) =>
+    disk.openBlocking(TIME_INDEX, 'append').truncateBlocking(36),
+  )
+  if (appends > 0) log.append([batchAt({ at: 200, timestamp: 200 })], 0)
+  expect(world.awaitCall<TimestampHit | null>((done) => log.offsetForTimestamp(100, done))?.offset).toBe(100)
 })
