@@ -104,6 +104,7 @@ function simulations(seed: number): readonly Search[] {
     scenario('real-clients', ['sim', 'client'], 60),
     scenario('consumers', ['sim', 'client'], 60),
     scenario('keep-up', ['sim', 'client', 'keep-up'], 60),
+    scenario('busy-disks', ['sim', 'storage'], 60),
     scenario('tiered', ['sim', 'tiering'], 60),
     scenario('restores', ['sim', 'tiering', 'server'], 60),
     scenario('migration', ['sim', 'migration'], 30),
