@@ -1,3 +1,5 @@
+import { ErrorCode } from '@millrace/base'
+import { KafkaError } from '../errors.ts'
 import { partitionName, type TopicPartition } from '../records/topic-partition.ts'
 import type { ClientWorld } from '../world.ts'
 
@@ -12,7 +14,15 @@ interface Renewal {
   readonly changed: Set<string>
   /** The partitions whose offsets the renewal is committing. */
   readonly claimed: Set<string>
-  readonly ended: Promise<void>
+  /** Resolves with false if the request got no response, and with true if it can no longer take effect. */
+  readonly answered: Promise<boolean>
+}
+
+interface RenewalControls {
+  /** Returns whether the renewal may commit the partition. If so, transactions of that partition wait for it. */
+  readonly claim: (partition: TopicPartition) => boolean
+  /** Makes those transactions fail until the renewal ends. If they waited, their partitions could not be revoked. */
+  readonly unanswered: () => void
 }
 
 const byProcess = new WeakMap<object, OffsetWrites>()
@@ -46,7 +56,11 @@ export class OffsetWrites {
     this.transactional.add(write)
     try {
       for (const { changed } of renewals) for (const name of write.partitions) changed.add(name)
-      for (const { claimed, ended } of renewals) if (write.partitions.some((name) => claimed.has(name))) await ended
+      for (const { claimed, answered } of renewals)
+        if (write.partitions.some((name) => claimed.has(name)) && !(await answered)) {
+          const why = 'the consumer is rejoining, because an offset renewal got no response. Retry the transaction'
+          throw new KafkaError(ErrorCode.REBALANCE_IN_PROGRESS, `group ${group}`, why)
+        }
       await send()
     } finally {
       this.transactional.delete(write)
@@ -54,23 +68,21 @@ export class OffsetWrites {
   }
 
   /** Calls `renew`, which reads stable offsets, and may commit those again for which `claim` then returns true. */
-  async renewing(
-    group: string,
-    renew: (claim: (partition: TopicPartition) => boolean) => Promise<void>,
-  ): Promise<void> {
-    const { promise: ended, resolve } = Promise.withResolvers<void>()
+  async renewing(group: string, renew: (controls: RenewalControls) => Promise<void>): Promise<void> {
+    const { promise: answered, resolve } = Promise.withResolvers<boolean>()
     const inFlight = [...this.transactional].flatMap((write) => (write.group === group ? write.partitions : []))
-    const renewal = { group, changed: new Set(inFlight), claimed: new Set<string>(), ended }
+    const renewal = { group, changed: new Set(inFlight), claimed: new Set<string>(), answered }
     this.renewals.add(renewal)
+    const claim = (partition: TopicPartition): boolean => {
+      if (renewal.changed.has(partitionName(partition))) return false
+      renewal.claimed.add(partitionName(partition))
+      return true
+    }
     try {
-      await renew((partition) => {
-        if (renewal.changed.has(partitionName(partition))) return false
-        renewal.claimed.add(partitionName(partition))
-        return true
-      })
+      await renew({ claim, unanswered: () => resolve(false) })
     } finally {
       this.renewals.delete(renewal)
-      resolve()
+      resolve(true)
     }
   }
 }

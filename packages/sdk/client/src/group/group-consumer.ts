@@ -131,7 +131,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     this.groupStart = groupStart
     this.committer = committer
     this.commits = new ConsumerCommits({ world, fetchLoop, committer, stopped, left, fail })
-    this.renewal = new OffsetRenewal({ cluster, group, fetchLoop, offsets, committer })
+    this.renewal = new OffsetRenewal({ cluster, group, fetchLoop, offsets, committer, member })
     this.partitions = partitions
     this.shutdown.follow(options.signal)
     telemetry.lags.add(this.knownLag)

@@ -34,6 +34,7 @@ import { WakeUp } from './wake-up.ts'
 
 const NO_GENERATION = -1
 const RETRY_MS = 500
+const UNANSWERED_COMMIT = 'an offset commit got no response'
 
 export interface ClassicDeps extends MembershipDeps {
   /** For requests that wait for other members, and so block later requests on their connection. */
@@ -78,6 +79,8 @@ export class ClassicProtocolMember implements Membership {
   /** Why this member rejoins, for the broker logs (KIP-800); null if the group requested it. */
   private reason: string | null = null
   private readonly leader: GroupLeader
+  /** Set while the member is giving up its ID. */
+  private onIdReleased: (() => void) | null = null
   private loop: Promise<void> = Promise.resolve()
   /** Settles when the group has responded to the request for a member id. */
   private idRequest: Promise<unknown> = Promise.resolve()
@@ -120,18 +123,34 @@ export class ClassicProtocolMember implements Membership {
     this.requestRejoin('the group no longer knew the member')
   }
 
-  leave(): Promise<void> {
-    return leaveWithTimeout(this.deps.cluster, (signal) => this.leaveGroup(signal))
+  replaceIdentity(done: () => void): void {
+    this.onIdReleased = done
+    this.requestRejoin(UNANSWERED_COMMIT)
   }
 
-  private async leaveGroup(signal: AbortSignal): Promise<void> {
-    await this.loop
-    await this.idRequest
+  leave(): Promise<void> {
+    return leaveWithTimeout(this.deps.cluster, async (signal) => {
+      await this.loop
+      await this.idRequest
+      await this.sendLeave('the consumer is closing', signal)
+    })
+  }
+
+  private async releaseId(): Promise<void> {
+    this.deps.reconciler.cancelPendingStarts()
+    await this.sendLeave(UNANSWERED_COMMIT, this.deps.signal)
+    this.fenced()
+    this.reason = UNANSWERED_COMMIT
+    this.onIdReleased?.()
+    this.onIdReleased = null
+  }
+
+  private async sendLeave(reason: string, signal: AbortSignal): Promise<void> {
     // A static member keeps its partitions until its session expires.
     if (this.memberId === '' || this.settings.instanceId !== null) return
     const { group: groupId } = this.settings
     const { memberId } = this
-    const members = [{ memberId, groupInstanceId: null, reason: 'the consumer is closing' }]
+    const members = [{ memberId, groupInstanceId: null, reason }]
     const request = (version: number): LeaveGroupRequest =>
       version < 3 ? { groupId, memberId, members: [] } : { groupId, memberId: '', members }
     await this.deps.coordinators.send(groupId, LeaveGroupApi, request, {
@@ -160,6 +179,7 @@ export class ClassicProtocolMember implements Membership {
     while (!signal.aborted) {
       try {
         if (this.deps.mayJoin?.() === false) await this.stayOut()
+        else if (this.onIdReleased !== null && reconciler.owned.length === 0) await this.releaseId()
         else if (this.rejoinNeeded) await this.join()
         else await this.heartbeat()
         if (!this.rejoinNeeded) await this.wakeUp.wait(this.heartbeatMs, signal)
@@ -216,10 +236,11 @@ export class ClassicProtocolMember implements Membership {
     const { assignor } = this.settings
     this.beginRebalance()
     // The other assignors are eager: every member revokes all its partitions first. `onReconcileStep` then requests the join again.
-    if (assignor !== 'cooperative-sticky' && reconciler.owned.length > 0) return reconciler.setTarget([])
+    const revokesAll = assignor !== 'cooperative-sticky' || this.onIdReleased !== null
+    if (revokesAll && reconciler.owned.length > 0) return reconciler.setTarget([])
     // The leader may immediately reassign what this member does not list as owned.
     reconciler.cancelPendingStarts()
-    const mayInherit = this.settings.instanceId !== null && !this.hasJoined
+    const mayInherit = this.settings.instanceId !== null && (!this.hasJoined || this.memberId === '')
     const joining = new AbortController()
     void this.heartbeatUntil(joining.signal)
     try {

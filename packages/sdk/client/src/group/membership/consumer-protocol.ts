@@ -34,7 +34,7 @@ type AssignedById = readonly { readonly topicId: string; readonly partitions: re
 export class ConsumerProtocolMember implements Membership {
   private readonly deps: MembershipDeps
   private readonly settings: GroupSettings
-  private readonly memberId: string
+  private memberId: string
   private readonly wakeUp: WakeUp
   private epoch = JOIN
   /** Whether the group has ever accepted this member. Until then, an error is probably a misconfiguration, and stops the consumer. */
@@ -51,6 +51,8 @@ export class ConsumerProtocolMember implements Membership {
   private unresolved: AssignedById | null = null
   /** Of the topics that were assigned, which may have been deleted since. */
   private readonly topicIds = new Map<string, string>()
+  /** Set while the member is giving up its ID. */
+  private onIdReleased: (() => void) | null = null
   private loop: Promise<void> = Promise.resolve()
 
   constructor(deps: MembershipDeps, settings: GroupSettings, topics: readonly string[]) {
@@ -86,12 +88,29 @@ export class ConsumerProtocolMember implements Membership {
     this.wakeUp.wake()
   }
 
+  replaceIdentity(done: () => void): void {
+    this.onIdReleased = done
+    this.deps.reconciler.setTarget([])
+  }
+
   leave(): Promise<void> {
     return leaveWithTimeout(this.deps.cluster, async (signal) => {
       await this.loop
       if (this.epoch === JOIN && this.unconfirmedJoins === 0) return
-      await this.sendHeartbeat(this.settings.instanceId === null ? LEAVE : LEAVE_STATIC, signal)
+      await this.sendLeave(signal)
     })
+  }
+
+  private async sendLeave(signal: AbortSignal): Promise<void> {
+    await this.sendHeartbeat(this.settings.instanceId === null ? LEAVE : LEAVE_STATIC, signal)
+  }
+
+  private async releaseId(): Promise<void> {
+    await this.sendLeave(this.deps.signal)
+    this.memberId = this.deps.cluster.world.uuid()
+    this.fenced()
+    this.onIdReleased?.()
+    this.onIdReleased = null
   }
 
   private async run(): Promise<void> {
@@ -99,6 +118,7 @@ export class ConsumerProtocolMember implements Membership {
     while (!signal.aborted) {
       let intervalMs = FIRST_INTERVAL_MS
       try {
+        if (this.onIdReleased !== null && reconciler.owned.length === 0) await this.releaseId()
         intervalMs = await this.heartbeat()
       } catch (error) {
         const mayRetry = this.hasJoined ? mayContinue(error) : isRetriable(error)
@@ -218,6 +238,7 @@ export class ConsumerProtocolMember implements Membership {
       if (this.epoch === JOIN) return
       names = this.namesById()
     }
+    if (this.onIdReleased !== null) return
     const known = assigned.flatMap(({ topicId, partitions }) => {
       const topic = names.get(topicId)
       return topic === undefined ? [] : [{ topic, topicId, partitions }]

@@ -6,6 +6,7 @@ import type { ConnectionPool } from '../../cluster/connection-pool.ts'
 import { Coordinators } from '../../cluster/coordinators.ts'
 import { KafkaError } from '../../errors.ts'
 import type { TopicPartition } from '../../records/topic-partition.ts'
+import { orAborted } from '../../retry.ts'
 import type { GroupSettings } from '../options.ts'
 import { AssignmentReconciler, type RebalanceListener, type PartitionsChange } from './assignment-reconciler.ts'
 import { ClassicProtocolMember } from './classic-protocol.ts'
@@ -85,6 +86,16 @@ export class Member {
 
   fenced(): void {
     this.membership?.fenced()
+  }
+
+  /**
+   * Resolves when the member has revoked its partitions and given up its ID. The coordinator assigns them again only
+   * after it has fenced that ID's commits. A new epoch would not be enough, because a KIP-848 coordinator can accept
+   * earlier ones. Rejects if the member leaves first.
+   */
+  async replaceIdentity(): Promise<void> {
+    if (this.hasRevokedAll) return
+    await orAborted(new Promise<void>((resolve) => this.membership?.replaceIdentity(resolve)), this.deps.signal)
   }
 
   /** The application has released all partitions, so that there is nothing left to lose. */

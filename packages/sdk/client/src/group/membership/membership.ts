@@ -49,6 +49,8 @@ export interface Membership {
   subscribe(topics: readonly string[]): void
   /** The coordinator rejected this member as unknown: it rejoins. */
   fenced(): void
+  /** Revokes all partitions, gives up the member ID, calls `done`, and joins with a new ID. */
+  replaceIdentity(done: () => void): void
   /** Leaves the group, so that the others need not wait for the session to expire. Never rejects. */
   leave(): Promise<void>
 }

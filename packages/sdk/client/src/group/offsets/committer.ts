@@ -49,10 +49,7 @@ export class Committer {
   ended: Promise<unknown> = Promise.resolve()
   private readonly deps: CommitterDeps
   private readonly queue = new CommitQueue<Commit>((commits) => this.send(commits))
-  private readonly lastCommits = new WeakMap<
-    OwnedPartition,
-    { readonly sent: UncommittedOffset; readonly atMs: number }
-  >()
+  private readonly commitTimes = new WeakMap<OwnedPartition, number>()
 
   constructor(deps: CommitterDeps) {
     this.deps = deps
@@ -120,25 +117,21 @@ export class Committer {
 
   /**
    * Commits offsets again that the group already has, as long as `isCurrent` is true. `ended` does not wait for it,
-   * because nothing is lost if the group rejects it after a rebalance.
+   * because nothing is lost if the group rejects it after a rebalance. Resolves with false if it got no response.
    */
-  renew(stored: readonly UncommittedOffset[], isCurrent: (owner: OwnedPartition) => boolean): Promise<void> {
+  renew(stored: readonly UncommittedOffset[], isCurrent: (owner: OwnedPartition) => boolean): Promise<boolean> {
+    const { offsets, member } = this.deps
     const derive = (): readonly OffsetInTopic[] =>
       stored.filter((offset) => isOfPresentTopic(offset) && isCurrent(offset.owner)).map(withoutOwner)
-    return this.queue.alone(stored, async () => {
-      if (derive().length > 0) await this.request(derive)
-    })
+    return this.queue.alone(
+      stored,
+      async () => derive().length === 0 || offsets.commitOnce(derive, () => member().groupMetadata),
+    )
   }
 
   /** When this ownership last committed an offset, apart from renewals, in milliseconds of the client's clock. */
   committedAt(owner: OwnedPartition): number {
-    return this.lastCommits.get(owner)?.atMs ?? Number.NEGATIVE_INFINITY
-  }
-
-  /** The last commit of this ownership, unless a later one has an unknown outcome. */
-  lastCommit(owner: OwnedPartition): UncommittedOffset | null {
-    const sent = this.lastCommits.get(owner)?.sent
-    return sent?.offset === owner.committed ? sent : null
+    return this.commitTimes.get(owner) ?? Number.NEGATIVE_INFINITY
   }
 
   /** Records that the group has committed an offset. */
@@ -146,7 +139,7 @@ export class Committer {
     if (!isOfPresentTopic(pending)) return
     pending.owner.committed = pending.offset
     pending.owner.mustCommitStart = false
-    this.lastCommits.set(pending.owner, { sent: pending, atMs: this.deps.world.now() })
+    this.commitTimes.set(pending.owner, this.deps.world.now())
   }
 
   private commitTarget(owner: OwnedPartition): Omit<UncommittedOffset, 'offset'> {

@@ -13,7 +13,7 @@ import {
 } from '../../cluster/committed-offsets.ts'
 import type { Connection } from '../../cluster/connection.ts'
 import { COORDINATOR_ERRORS, type Coordinators } from '../../cluster/coordinators.ts'
-import type { KafkaError } from '../../errors.ts'
+import { KafkaError } from '../../errors.ts'
 import { partitionName } from '../../records/topic-partition.ts'
 import { needing } from '../../security/authorization-error.ts'
 
@@ -66,14 +66,35 @@ export class GroupOffsets {
     open: () => readonly OffsetInTopic[],
     member: () => ConsumerGroupMetadata,
   ): Promise<ReadonlyMap<string, ErrorFields>> {
-    const { telemetry } = this.cluster.options
     let offsets = open()
-    const report = (error: Error | null): void => telemetry.committed({ group: this.groupId, offsets, error })
+    const committing = this.coordinators.queryOne(this.groupId, (connection) => {
+      offsets = open()
+      return this.send(connection, offsets, member)
+    })
+    return this.report(committing, () => offsets)
+  }
+
+  /** Sends at most one request. Resolves with false if it got no response, so that it may still take effect. */
+  async commitOnce(open: () => readonly OffsetInTopic[], member: () => ConsumerGroupMetadata): Promise<boolean> {
+    let answered: Promise<boolean> | undefined
+    const isResponse = (error: unknown): boolean => error instanceof KafkaError && COORDINATOR_ERRORS.has(error.code)
+    const send = (connection: Connection): Promise<boolean> => {
+      const offsets = open()
+      answered ??= this.report(this.send(connection, offsets, member), () => offsets).then(() => true, isResponse)
+      return answered
+    }
+    await this.coordinators.queryOne(this.groupId, send).catch(() => undefined)
+    // An attempt that is still connecting must not send anything now.
+    answered ??= Promise.resolve(true)
+    return answered
+  }
+
+  private async report(committing: Promise<Refused>, offsets: () => readonly OffsetInTopic[]): Promise<Refused> {
+    const { telemetry } = this.cluster.options
+    const report = (error: Error | null): void =>
+      telemetry.committed({ group: this.groupId, offsets: offsets(), error })
     try {
-      const refused = await this.coordinators.queryOne(this.groupId, (connection) => {
-        offsets = open()
-        return this.send(connection, offsets, member)
-      })
+      const refused = await committing
       const [first] = refused
       report(first === undefined ? null : responseError(first[1], `commit for ${first[0]}`))
       return refused

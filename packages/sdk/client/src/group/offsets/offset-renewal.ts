@@ -6,6 +6,7 @@ import { KafkaError } from '../../errors.ts'
 import { partitionName } from '../../records/topic-partition.ts'
 import { withDeadline } from '../../retry.ts'
 import { sleep } from '../../world.ts'
+import type { Member } from '../membership/member.ts'
 import type { Committer } from './committer.ts'
 import type { GroupOffsets } from './group-offsets.ts'
 
@@ -20,6 +21,7 @@ export interface OffsetRenewalDeps {
   readonly fetchLoop: Pick<FetchLoop, 'owned'>
   readonly offsets: GroupOffsets
   readonly committer: Committer
+  readonly member: Pick<Member, 'replaceIdentity'>
 }
 
 /**
@@ -32,8 +34,6 @@ export interface OffsetRenewalDeps {
  */
 export class OffsetRenewal {
   private readonly deps: OffsetRenewalDeps
-  /** The last offset that was renewed while the member and the coordinator agreed on it. */
-  private readonly renewed = new WeakMap<OwnedPartition, number>()
 
   constructor(deps: OffsetRenewalDeps) {
     this.deps = deps
@@ -58,7 +58,7 @@ export class OffsetRenewal {
   }
 
   private async renew(owners: readonly OwnedPartition[]): Promise<void> {
-    const { cluster, group, offsets, committer } = this.deps
+    const { cluster, group, offsets, committer, member } = this.deps
     const oldestMs = cluster.world.now() - INTERVAL_MS
     // A commit that completes after this point makes the fetched offset obsolete.
     const isDue = (owner: OwnedPartition): boolean => owner.isHeld && committer.committedAt(owner) <= oldestMs
@@ -66,16 +66,11 @@ export class OffsetRenewal {
       .filter((owner) => isDue(owner) && owner.cursor.range.unresolvedStart !== 'committed')
       .map((owner) => ({ topic: owner.topic, partition: owner.partition, topicId: owner.cursor.topicId, owner }))
     if (due.length === 0) return
-    await OffsetWrites.of(cluster.world).renewing(group, async (claim) => {
+    await OffsetWrites.of(cluster.world).renewing(group, async ({ claim, unanswered }) => {
       const responses = await offsets.fetch(due)
       const stored = due.flatMap((target) => {
         const found = responses.get(partitionName(target))
         if (found === undefined || found instanceof KafkaError || found.offset < 0) return []
-        const { owner } = target
-        const last = committer.lastCommit(owner)
-        // A renewal that timed out has arrived late, and has undone a newer commit.
-        if (last !== null && last.offset > found.offset && this.renewed.get(owner) === found.offset) return last
-        if (found.offset === owner.committed) this.renewed.set(owner, found.offset)
         return {
           ...target,
           offset: found.offset,
@@ -83,7 +78,10 @@ export class OffsetRenewal {
           batchEpoch: Math.max(-1, found.leaderEpoch),
         }
       })
-      await committer.renew(stored, (owner) => isDue(owner) && claim(owner))
+      if (await committer.renew(stored, (owner) => isDue(owner) && claim(owner))) return
+      // The request can arrive at any later time, and only its member ID can make the coordinator reject it.
+      unanswered()
+      await member.replaceIdentity()
     })
   }
 }

@@ -72,17 +72,6 @@ describe('the renewal of offsets', () => {
     expect(cluster.count(OffsetCommitApi)).toBe(requests)
   })
 
-  it('restores a commit that a late copy of its request has undone', async () => {
-    await using cluster = await FakeCluster.with(topic, 2)
-    const { group, consumer } = await join(cluster)
-    cluster.time.skip(INTERVAL_MS)
-    await expect.poll(() => cluster.count(OffsetCommitApi)).toBe(1)
-    await consumer.commit()
-    group.committed.set('refunds/0', 1)
-    cluster.time.skip(INTERVAL_MS)
-    await expect.poll(() => group.committed.get('refunds/0')).toBe(3)
-  })
-
   it('completes before a transaction commits the same partition', async () => {
     await using cluster = await FakeCluster.with(topic, 2)
     const release = hold(cluster, OffsetCommitApi, 1)
