@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers'
-import { compress, compressAsync, inflate, inflateAsync, InvalidBatch } from '@millrace/records'
+import { compress, compressAsync, inflateAsync, inflateStored, InvalidBatch } from '@millrace/records'
 import { errorMessage, IoError } from '@millrace/base'
 import type { Codec, Compute, Done } from '@millrace/base'
 
@@ -53,7 +53,7 @@ const NOTHING = new Uint8Array(0)
 export function inflateBlocking(codec: Codec, bytes: Uint8Array, limit: number, done: Done<Uint8Array>): void {
   let inflated: Uint8Array
   try {
-    inflated = inflate(codec, bytes, limit)
+    inflated = inflateStored(codec, bytes, limit)
     if (inflated.length > limit) throw new InvalidBatch(10, `more than ${limit} bytes`)
   } catch (error) {
     return done(failed(codec, error), NOTHING)

@@ -1,15 +1,31 @@
 import { promisify } from 'node:util'
-import { constants, zstdCompressSync } from 'node:zlib'
+import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
 import { ErrorCode } from '@millrace/base'
 import { describe, expect, it } from 'vitest'
-import { inflate, inflateAsync, type InvalidBatch } from '../src/index.ts'
+import { framingProblem, inflate, inflateAsync, inflateStored, InvalidBatch } from '../src/index.ts'
 
 const frame = (text: string): Buffer => zstdCompressSync(text, { params: { [constants.ZSTD_c_checksumFlag]: 1 } })
 const SKIPPABLE = Buffer.of(0x53, 0x2a, 0x4d, 0x18, 2, 0, 0, 0, 7, 7)
 
+/** A broker checks a produced batch in this way. */
+async function inflateProduced(codec: 'zstd', bytes: Uint8Array, limit: number): Promise<Uint8Array> {
+  const problem = framingProblem(codec, bytes)
+  if (problem !== null) throw new InvalidBatch(ErrorCode.INVALID_RECORD, problem)
+  return promisify(inflateAsync)(codec, bytes, limit)
+}
+
+it.each([
+  ['padding', [frame('one'), Buffer.alloc(8)]],
+  ['very many frames', Array.from({ length: 300 }, () => frame('x'))],
+])('a stored zstd batch with %s stays readable', async (_, parts) => {
+  const bytes = Buffer.concat(parts)
+  expect(inflateStored('zstd', bytes, 1000)).toEqual(zstdDecompressSync(bytes))
+  expect(await promisify(inflateAsync)('zstd', bytes, 1000)).toEqual(zstdDecompressSync(bytes))
+})
+
 describe.each([
   ['inflate', inflate],
-  ['inflateAsync', promisify(inflateAsync)],
+  ['framingProblem and inflateAsync', inflateProduced],
 ])('%s', (_, decompress) => {
   async function read(parts: readonly Buffer[], limit = 1000): Promise<string | ErrorCode> {
     try {

@@ -4,7 +4,7 @@ import {
   type BatchRecord,
   codec,
   crcMatches,
-  inflate,
+  inflateStored,
   isControl,
   nextOffset,
   readRecords,
@@ -126,7 +126,7 @@ function decode(bytes: Uint8Array, from: number): BatchRecord[] {
     const name = codec(batch, 0)
     if (name === null || !crcMatches(batch, 0))
       throw new KafkaError(ErrorCode.CORRUPT_MESSAGE, `a batch at or after offset ${from}`)
-    const section = name === 'none' ? undefined : inflate(name, recordsSection(batch, 0), MAX_INFLATED_BYTES)
+    const section = name === 'none' ? undefined : inflateStored(name, recordsSection(batch, 0), MAX_INFLATED_BYTES)
     for (const record of readRecords(batch, 0, section)) if (record.value !== null) records.push(record)
   }
   return records

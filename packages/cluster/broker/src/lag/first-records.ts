@@ -2,7 +2,7 @@ import { LIMITS, type World } from '@millrace/base'
 import {
   baseOffset,
   codec,
-  inflate,
+  inflateStored,
   InvalidBatch,
   isControl,
   isTransactional,
@@ -155,7 +155,7 @@ export function findFirstRecord(batch: Uint8Array, from: number): number | null 
   const name = codec(batch, 0)
   if (count > lastOffsetDelta(batch, 0) || name === null) return first
   try {
-    const section = name === 'none' ? undefined : inflate(name, recordsSection(batch, 0), MAX_INFLATED_BYTES)
+    const section = name === 'none' ? undefined : inflateStored(name, recordsSection(batch, 0), MAX_INFLATED_BYTES)
     for (const reader = new RecordReader(batch, 0, section, { roundsTimes: true }); reader.next();)
       if (reader.offset >= from) return reader.offset
     return null

@@ -10,6 +10,7 @@ import {
   clearLogAppendTime,
   codec,
   compress,
+  framingProblem,
   hasDeleteHorizon,
   inflateBorrowed,
   InvalidBatch,
@@ -103,6 +104,11 @@ export class BatchValidator {
     const produced = { partition, batch, topic, defer }
     const records = decompressInline(batch, this.deps.broker.config.maxRequestBytes)
     if (records !== null) return this.checkRecords(produced, records)
+    const problem = framingProblem(codec(batch, 0) ?? 'none', recordsSection(batch, 0))
+    if (problem !== null) {
+      partition.fail(ErrorCode.INVALID_RECORD, `the records cannot be decompressed: ${problem}`)
+      return false
+    }
     this.decompress(produced, (error, decompressed) =>
       defer(() => {
         if (error === null) return this.checkRecords(produced, decompressed)

@@ -92,6 +92,16 @@ describe('batch validation', () => {
     },
   )
 
+  test('refuses padding after a zstd frame', () => {
+    const of = harness()
+    of.broker.topic('t')
+    const padded = Buffer.concat([batch(['a'], { codec: 'zstd' }), Buffer.alloc(8)])
+    padded.writeInt32BE(padded.length - 12, 8)
+    setMaxTimestamp(padded, 0, NOW)
+    const { errorCode, errorMessage } = produce(of.connect(), padded)
+    expect([errorCode, errorMessage]).toEqual([ErrorCode.INVALID_RECORD, expect.stringContaining('frames')])
+  })
+
   test('refuses records that cannot be decompressed', () => {
     const of = harness()
     of.broker.topic('t')

@@ -13,7 +13,7 @@ import {
   batchBytes,
   codec,
   crcMatches,
-  inflate,
+  inflateStored,
   InvalidBatch,
   recordsSection,
 } from '@millrace/records'
@@ -79,7 +79,7 @@ export function cancelledError(path: string): IoError {
 function inflateSmall(compression: Codec, section: Uint8Array): Uint8Array | null {
   if (section.length > LIMITS.backgroundInflateBytes) return null
   try {
-    return inflate(compression, section, LIMITS.backgroundInflateBytes)
+    return inflateStored(compression, section, LIMITS.backgroundInflateBytes)
   } catch (error) {
     if (error instanceof InvalidBatch || error instanceof RangeError) return null
     throw error

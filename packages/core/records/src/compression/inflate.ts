@@ -3,7 +3,7 @@ import { gunzip, gunzipSync, zstdDecompress, zstdDecompressSync } from 'node:zli
 import { InvalidBatch } from '../errors.ts'
 import { inflateLz4 } from './lz4.ts'
 import { inflateSnappy } from './snappy.ts'
-import { splitZstdFrames } from './zstd-frames.ts'
+import { framingProblem, splitZstdFrames } from './zstd-frames.ts'
 
 /** The usual ratio of decompressed to compressed size. */
 const TYPICAL_RATIO = 5
@@ -16,6 +16,16 @@ const MAX_CHUNK_BYTES = 1024 * 1024
  * frames it reads only the first.
  */
 export function inflate(codec: Codec, bytes: Uint8Array, limit: number): Uint8Array {
+  const problem = framingProblem(codec, bytes)
+  if (problem !== null) throw new InvalidBatch(ErrorCode.INVALID_RECORD, problem)
+  return inflateStored(codec, bytes, limit)
+}
+
+/**
+ * Like {@link inflate}, for a batch that is already in a log. Earlier releases stored whatever Node's decoder accepts,
+ * such as padding after a zstd frame, so that decoder gets such bytes as they are.
+ */
+export function inflateStored(codec: Codec, bytes: Uint8Array, limit: number): Uint8Array {
   switch (codec) {
     case 'none':
       return bytes
@@ -32,7 +42,7 @@ export function inflate(codec: Codec, bytes: Uint8Array, limit: number): Uint8Ar
   }
 }
 
-/** The same in the background for gzip and zstd. `done` never runs within the call. */
+/** Like {@link inflateStored}, in the background for gzip and zstd. `done` never runs within the call. */
 export function inflateAsync(
   codec: Codec,
   bytes: Uint8Array,
@@ -53,7 +63,7 @@ export function inflateAsync(
 function inflateZstd(bytes: Uint8Array, limit: number): Uint8Array {
   const parts: Uint8Array[] = []
   let left = limit
-  for (const frame of splitZstdFrames(bytes)) {
+  for (const frame of splitZstdFrames(bytes) ?? [bytes]) {
     const part = zstdDecompressSync(frame, outputOptions(frame, left))
     left -= part.length
     if (left < 0) throw tooLarge('zstd', limit)
@@ -78,12 +88,7 @@ function inflateZstdAsync(
       next(frames, left - part.length)
     })
   }
-  void Promise.resolve(bytes)
-    .then(splitZstdFrames)
-    .then(
-      (frames) => next(frames, limit),
-      (error: unknown) => done(error as Error, bytes),
-    )
+  void Promise.resolve().then(() => next(splitZstdFrames(bytes) ?? [bytes], limit))
 }
 
 function joined(parts: readonly Uint8Array[]): Uint8Array {

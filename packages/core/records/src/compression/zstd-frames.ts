@@ -1,7 +1,6 @@
 // Node's versions differ in what they do with an incomplete zstd frame and with the bytes after a frame, so its decoder
 // gets one whole frame at a time. RFC 8878, section 3.1, has the format.
-import { ErrorCode } from '@millrace/base'
-import { InvalidBatch } from '../errors.ts'
+import type { Codec } from '@millrace/base'
 import { dataView } from './arena.ts'
 
 const MAGIC = 0xfd2fb528
@@ -19,16 +18,22 @@ const MAX_USUAL_WINDOW_DESCRIPTOR = 13 << 3
 /** Each frame costs a native context, however small it is. Kafka's clients write one frame. */
 const MAX_FRAMES = 256
 
-/** Returns the frames that have content. Throws {@link InvalidBatch} unless the bytes consist of whole frames. */
-export function splitZstdFrames(bytes: Uint8Array): Uint8Array[] {
+/** Returns why a produced records section must be refused although Node may decompress it, or null. */
+export function framingProblem(codec: Codec, bytes: Uint8Array): string | null {
+  if (codec !== 'zstd' || splitZstdFrames(bytes) !== null) return null
+  return `zstd: the data must consist of whole, valid frames, and of at most ${MAX_FRAMES}`
+}
+
+/** Returns the frames that have content, or null if there are too many, or any bytes that are not a whole frame. */
+export function splitZstdFrames(bytes: Uint8Array): Uint8Array[] | null {
   const view = dataView(bytes)
   const frames: Uint8Array[] = []
   let at = 0
   do {
     const end = frameEnd(view, at)
-    if (end > bytes.length) throw invalid(`there is no complete and valid frame at byte ${at}`)
+    if (end > bytes.length) return null
     if (view.getUint32(at, true) === MAGIC) frames.push(bytes.subarray(at, end))
-    if (frames.length > MAX_FRAMES) throw invalid(`the batch has more than ${MAX_FRAMES} frames`)
+    if (frames.length > MAX_FRAMES) return null
     at = end
   } while (at < bytes.length)
   return frames
@@ -67,8 +72,4 @@ function frameEnd(view: DataView, from: number): number {
     if (isLast) return at + ((flags & HAS_CHECKSUM) === 0 ? 0 : 4)
   }
   return Infinity
-}
-
-function invalid(problem: string): InvalidBatch {
-  return new InvalidBatch(ErrorCode.INVALID_RECORD, `zstd: ${problem}`)
 }

@@ -3,7 +3,7 @@ import {
   batchBytes,
   codec,
   crcMatches,
-  inflate,
+  inflateStored,
   isControl,
   isTransactional,
   leaderEpoch,
@@ -139,7 +139,7 @@ export class BatchReader {
     const { topic, partition, from, below } = this.range
     const name = codec(batch, 0)
     if (name === null) throw new Error('unknown compression codec')
-    const section = name === 'none' ? undefined : inflate(name, recordsSection(batch, 0), MAX_INFLATED_BYTES)
+    const section = name === 'none' ? undefined : inflateStored(name, recordsSection(batch, 0), MAX_INFLATED_BYTES)
     this.recordBytes = (section ?? batch).length
     const reader =
       this.range.asBuffers === true

@@ -3,7 +3,7 @@ import {
   baseTimestamp,
   type BatchRecord,
   codec,
-  inflate,
+  inflateStored,
   isGap,
   lastOffset,
   leaderEpoch,
@@ -72,7 +72,11 @@ function hasEqualBytes(one: Uint8Array, other: Uint8Array): boolean {
 export function decodeRecords(batch: Uint8Array): readonly BatchRecord[] {
   const name = codec(batch, 0)
   if (recordCount(batch, 0) === 0 || name === null) return []
-  return readRecords(batch, 0, name === 'none' ? undefined : inflate(name, recordsSection(batch, 0), LARGEST_BYTES))
+  return readRecords(
+    batch,
+    0,
+    name === 'none' ? undefined : inflateStored(name, recordsSection(batch, 0), LARGEST_BYTES),
+  )
 }
 
 function isEqual(one: BatchRecord, other: BatchRecord): boolean {
