@@ -39,9 +39,10 @@ export function createLog(logger: ClientLogger, world: Pick<ClientWorld, 'warn'>
 }
 
 /** The same world, except that its warnings go to the log. */
-export function withLoggedWarnings(world: ClientWorld, log: Log): ClientWorld {
+export function withLoggedWarnings(world: ClientWorld, log: Log): Required<ClientWorld> {
   return {
     principal: world.principal,
+    process: world.process ?? world,
     now: world.now.bind(world),
     wallMs: world.wallMs.bind(world),
     random: world.random.bind(world),

@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { EndTxnApi, OffsetCommitApi, OffsetFetchApi, TxnOffsetCommitApi } from '@millrace/protocol'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import type { GroupConsumer } from '../../../src/index.ts'
 import { FakeCluster } from '../../fake-cluster.ts'
 import { ScriptedGroup } from '../scripted-group.ts'
@@ -29,14 +29,20 @@ function hold(cluster: FakeCluster, api: typeof OffsetFetchApi | typeof OffsetCo
   return () => resolve('pass')
 }
 
-/** The producer belongs to another client. The scripted group does not learn of its offset. */
+/** The producer belongs to another client, which has a logger. The scripted group does not learn of its offset. */
 function commitInTransaction(cluster: FakeCluster): Promise<void> {
   const success = { throttleTimeMs: 0, errorCode: ErrorCode.NONE }
   cluster.features.set('transaction.version', 2)
   cluster.script(TxnOffsetCommitApi, () => ({ ...success, topics: [] }))
   cluster.script(EndTxnApi, ({ request: { producerId } }) => ({ ...success, producerId, producerEpoch: 1 }))
+  const logger = {
+    debug: vi.fn<() => void>(),
+    info: vi.fn<() => void>(),
+    warn: vi.fn<() => void>(),
+    error: vi.fn<() => void>(),
+  }
   const offsets = [{ topic, partition: 0, offset: 3 }]
-  const producer = cluster.client().producer({ transactionalId: 'billing-1' })
+  const producer = cluster.client({ logger }).producer({ transactionalId: 'billing-1' })
   return producer.transaction((transaction) => transaction.commitOffsets({ group: 'billing', offsets }))
 }
 
