@@ -154,7 +154,9 @@ export class GroupPartitions implements RebalanceListener {
       await fetchLoop.until(() => signal.aborted || uncommitted().length > 0)
       if (signal.aborted) return
       const ownedPartitions = uncommitted()
-      await committer.commitStartOffsets(ownedPartitions).catch((error: unknown) => this.failUnlessTransient(error))
+      await committer
+        .commitStartOffsets(ownedPartitions, this.settings.commit)
+        .catch((error: unknown) => this.failUnlessTransient(error))
       fetchLoop.changed()
       if (ownedPartitions.some(({ mustCommitStart }) => mustCommitStart)) await sleep(cluster.world, RETRY_MS, signal)
       // Another commit may have succeeded meanwhile.

@@ -40,6 +40,7 @@ export class Member {
   private session: Session | null = null
   private topics: readonly string[] = []
   private hasRevokedAll = false
+  private replacing: Promise<void> | null = null
 
   constructor(deps: MemberDeps, settings: GroupSettings) {
     this.deps = deps
@@ -91,11 +92,13 @@ export class Member {
   /**
    * Resolves when the member has revoked its partitions and given up its ID. The coordinator assigns them again only
    * after it has fenced that ID's commits. A new epoch would not be enough, because a KIP-848 coordinator can accept
-   * earlier ones. Rejects if the member leaves first.
+   * earlier ones. It also resolves if the member leaves first.
    */
   async replaceIdentity(): Promise<void> {
     if (this.hasRevokedAll) return
-    await orAborted(new Promise<void>((resolve) => this.membership?.replaceIdentity(resolve)), this.deps.signal)
+    this.replacing ??= orAborted(new Promise<void>((done) => this.membership?.replaceIdentity(done)), this.deps.signal)
+    await this.replacing.catch(() => undefined)
+    this.replacing = null
   }
 
   /** The application has released all partitions, so that there is nothing left to lose. */

@@ -17,7 +17,7 @@ export interface CommitterDeps {
   readonly world: ClientWorld
   readonly offsets: GroupOffsets
   readonly groupStart: Pick<GroupStart, 'mark' | 'mayCommit'>
-  readonly member: () => Pick<Member, 'groupMetadata' | 'fenced'>
+  readonly member: () => Pick<Member, 'groupMetadata' | 'fenced' | 'replaceIdentity'>
   /** Aborted when the member leaves its group. */
   readonly signal: AbortSignal
 }
@@ -50,6 +50,8 @@ export class Committer {
   private readonly deps: CommitterDeps
   private readonly queue = new CommitQueue<Commit>((commits) => this.send(commits))
   private readonly commitTimes = new WeakMap<OwnedPartition, number>()
+  /** The number of unanswered commits before the first attempt to commit a partition's start offset. */
+  private readonly unansweredAtStart = new WeakMap<OwnedPartition, number>()
 
   constructor(deps: CommitterDeps) {
     this.deps = deps
@@ -81,7 +83,11 @@ export class Committer {
   }
 
   /** Commits the group's start offsets, unless another commit comes first: what is handled after that may belong to a transaction. */
-  commitStartOffsets(owners: readonly OwnedPartition[]): Promise<void> {
+  commitStartOffsets(owners: readonly OwnedPartition[], mode: 'handled' | 'manual'): Promise<void> {
+    // Only a consumer with manual commits can use transactions.
+    if (mode === 'manual')
+      for (const owner of owners)
+        if (!this.unansweredAtStart.has(owner)) this.unansweredAtStart.set(owner, this.deps.offsets.unansweredCommits)
     const commit = createCommit(() => this.uncommittedOffsets(owners.filter(({ mustCommitStart }) => mustCommitStart)))
     void this.queue.alone(owners, () => this.send([commit]))
     return this.track(commit.promise)
@@ -140,6 +146,20 @@ export class Committer {
     pending.owner.committed = pending.offset
     pending.owner.mustCommitStart = false
     this.commitTimes.set(pending.owner, this.deps.world.now())
+    this.fenceLateStart(pending.owner)
+  }
+
+  /**
+   * An unanswered attempt to commit the start offset could arrive after a transaction and undo it. Once the group has
+   * that offset, the member therefore rejoins with a new ID before it delivers the partition's first record.
+   */
+  private fenceLateStart(owner: OwnedPartition): void {
+    const { offsets, member } = this.deps
+    const before = this.unansweredAtStart.get(owner)
+    this.unansweredAtStart.delete(owner)
+    if (before === undefined || before === offsets.unansweredCommits || !owner.isHeld) return
+    owner.state = 'stopped'
+    void member().replaceIdentity()
   }
 
   private commitTarget(owner: OwnedPartition): Omit<UncommittedOffset, 'offset'> {

@@ -27,11 +27,17 @@ export class GroupOffsets {
   private readonly cluster: Cluster
   private readonly groupId: string
   private readonly coordinators: Coordinators
+  private unanswered = 0
 
   constructor(cluster: Cluster, groupId: string, coordinators: Coordinators) {
     this.cluster = cluster
     this.groupId = groupId
     this.coordinators = coordinators
+  }
+
+  /** How many commit requests have failed without a response. Each of them may still reach the coordinator. */
+  get unansweredCommits(): number {
+    return this.unanswered
   }
 
   /**
@@ -119,7 +125,10 @@ export class GroupOffsets {
     const own = refused.size === 0 ? offsets : offsets.filter((offset) => !refused.has(partitionName(offset)))
     if (own.length === 0) return refused
     const names = new Map(own.map(({ topicId, topic }) => [topicId, topic]))
-    const response = await connection.send(api, commitRequest(this.groupId, member(), own))
+    const response = await connection.send(api, commitRequest(this.groupId, member(), own)).catch((error: unknown) => {
+      this.unanswered++
+      throw error
+    })
     for (const { name, topicId, partitions } of response.topics)
       for (const result of partitions) {
         const { partitionIndex, errorCode } = result

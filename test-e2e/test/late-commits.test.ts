@@ -76,3 +76,23 @@ it.each([
   await consumer.close()
   await running
 })
+
+it.each(['consumer', 'classic'] as const)('a late start offset does not undo a transaction (%s)', async (protocol) => {
+  const topic = `start-${protocol}`
+  await using client = createClientIn(controlRenewals().world, cluster.connection)
+  const committed = async (): Promise<number[]> =>
+    (await client.admin.groups.offsets(topic)).map(({ offset }) => offset)
+  await client.admin.createTopics([{ name: topic, partitions: 2 }])
+  const holding = holdCommit()
+  await using consumer = client.consumer({ protocol, from: 'latest', group: topic, topics: [topic] })
+  const running = consumer.runInTransactions(client.producer({ transactionalId: topic }), () => undefined)
+  const start = await holding
+  await consumer.positionsKnown()
+  await client.producer().sendAll([0, 1].map((partition) => ({ topic, partition, value: null })))
+  start.timeOut()
+  await expect.poll(committed, POLL).toEqual([1, 1])
+  await start.deliver()
+  expect(await committed()).toEqual([1, 1])
+  await consumer.close()
+  await running
+})
