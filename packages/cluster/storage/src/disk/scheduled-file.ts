@@ -122,15 +122,18 @@ export class ScheduledFile implements File {
     this.#readPieces(continued >= 0 ? 'cached' : ioClass, at, into, done)
   }
 
-  /** Each piece goes to the end of the queue, so that readers take turns. */
+  /** Each piece goes to the end of the queue, so that readers take turns. It is cut when it begins. */
   #readPieces(ioClass: IoClass, at: number, into: Uint8Array, done: Done<number>): void {
     const { io } = this.#view
     const { clock } = io.world
     let filled = 0
     let tookUs = 0
+    // Compaction has a single reader, which would get only half of its share with the usual pieces.
+    const bytes = (): number => io.shares[ioClass === 'compaction' ? 'fit' : 'piece'](ioClass, into.length - filled)
     const readPiece = (): void => {
-      const piece = into.subarray(filled, filled + io.shares.piece(ioClass, into.length - filled))
+      let piece = into
       const run = (ended: Done<number>): void => {
+        piece = into.subarray(filled, filled + bytes())
         tookUs -= clock.monotonicUs()
         this.#file.read(at + filled, piece, ended)
       }
@@ -143,7 +146,7 @@ export class ScheduledFile implements File {
           this.#cached.shift()
         done(null, filled)
       }
-      io.run({ ioClass, path: this.path, bytes: () => piece.length, run, done: wasRead })
+      io.run({ ioClass, path: this.path, bytes, run, done: wasRead })
     }
     readPiece()
   }

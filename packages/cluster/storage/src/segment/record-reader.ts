@@ -137,14 +137,17 @@ class BatchReader {
     const { request } = this
     if (bytes === 0)
       return this.failCorrupt(headerProblem(this.buffer, this.at, request.size - this.position - this.at) ?? '')
+    const begun = this.buffer.subarray(this.at, this.filled)
     this.position += this.at
     this.at = 0
     this.filled = 0
     if (bytes > this.buffer.length) this.buffer = new Uint8Array(bytes)
-    readSegment(this.file, this.position, this.buffer.subarray(0, bytes), (error) => {
+    // The beginning of the next batch is kept, or up to half of a segment with large batches would be read twice.
+    this.buffer.set(begun)
+    readSegment(this.file, this.position + begun.length, this.buffer.subarray(begun.length, bytes), (error) => {
       if (error !== null) return this.done(error)
       this.filled = bytes
-      request.throttler.record(bytes)
+      request.throttler.record(bytes - begun.length)
       request.throttler.next(() => this.run())
     })
   }
