@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { printError } from '../output.ts'
 
-const TIMEOUT_MS = 10_000
+/** The first request starts the service process of the node, whose watchdog allows as long for that. */
+const TIMEOUT_MS = 60_000
 const POLL_INTERVAL_MS = 50
 
 /**

@@ -154,6 +154,8 @@ export class ServiceSupervisor {
     // The call fails if the process ends, and its successor then starts the service.
     const error = await incarnation.runner.call('start', service.name, service.settings()).catch(() => null)
     incarnation.starting--
+    // The shorter limit applies from here on, and not to the time that the start has taken.
+    incarnation.silentSeconds = 0
     if (error === null) return
     await this.remove(service)
     service.failed(deserializeError(error))

@@ -11,7 +11,10 @@ import { tryConnect } from '../../src/cluster/node-request.ts'
 import { Channel, runServices, type ServiceContext, ServiceSupervisor } from '../../src/services.ts'
 
 const AT = { host: 'node', port: 80 }
+const slowStart = Promise.withResolvers<void>()
 const STARTERS = {
+  slow: ({ serve }: ServiceContext) =>
+    slowStart.promise.then(() => serve(createServer(), { limits: { connections: 1, answers: 1 } })),
   echo: ({ serve }: ServiceContext) =>
     serve(
       createServer(
@@ -99,6 +102,19 @@ test('a stuck process holds one chunk per connection, and is replaced after ten 
   expect(await echo()).toBe(true)
   expect(supervisor).toMatchObject({ outage: null, restarts: { unresponsive: 1, crashed: 0 } })
   expect(world.log.lines[0]).toMatchObject({ level: 'error', fields: { services: ['echo'], reason: 'unresponsive' } })
+})
+
+test('the silence of a slow start does not count against the process once it runs', async () => {
+  const { processes, connect, pass } = await supervise('slow')
+  await connect()
+  await settle()
+  processes[0]!.isStuck = true
+  await pass(30)
+  slowStart.resolve()
+  await pass(9)
+  expect(processes).toMatchObject([{ isKilled: false }])
+  await pass(3)
+  expect(processes).toMatchObject([{ isKilled: true }, { isKilled: false }])
 })
 
 test('restarts back off, connections fail fast meanwhile, and a stable minute resets the backoff', async () => {
