@@ -186,8 +186,7 @@ export class FetchLoop {
 
   /** The application has finished a task. Records that were not passed are dispatched again at `dueMs`, or never. */
   end(task: Task, dueMs: number | null = null): void {
-    this.scheduler.charge(task, this.deps.cluster.world)
-    this.scheduler.end(task, dueMs)
+    this.scheduler.end(task, dueMs, this.deps.cluster.world)
     if (task.cursor.owner.state !== 'reading') this.notify()
   }
 

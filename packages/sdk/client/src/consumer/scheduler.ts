@@ -2,13 +2,18 @@ import type { ConsumedRecord } from '../records/record.ts'
 import type { Cursor, OwnedPartition } from './cursor.ts'
 import type { Entry } from './entries.ts'
 import type { MemoryBudget } from './queue.ts'
-import { Turns } from './turns.ts'
+import { type Account, Turns } from './turns.ts'
 
 /** An entry that the application is handling. */
 export interface Task {
   readonly cursor: Cursor
   readonly entry: Entry
   readonly startedMs: number
+  readonly account: Account<Cursor>
+  /** Whether it has several batches of the log, so that it could have been smaller. */
+  readonly isMerged: boolean
+  /** Whether it is a batch that has left no records of its partition waiting. */
+  readonly isComplete: boolean
 }
 
 /** How an application consumes its records. */
@@ -53,6 +58,11 @@ export class Scheduler {
   mode: DispatchMode = { records: 1, order: 'loop' }
   /** The application has requested a task, and there was none. */
   isStarving = false
+  hasSeveralTopics = false
+  /** All cursors, as of the last review. */
+  private cursors: readonly Cursor[] = []
+  /** The batches that would be larger if there were memory. */
+  private readonly cutShort = new WeakSet<Entry>()
   private readonly half: number
   /** The maximum size of a task's records, as they are in the log. A single larger batch is not split. */
   private readonly maxTaskBytes: number
@@ -77,9 +87,16 @@ export class Scheduler {
     this.opened = opened
   }
 
-  /** The number of partitions whose next records cannot start, because unfinished ones hold their memory. */
+  /** The number of partitions whose next records are not fetched, started or added to a batch for lack of memory. */
   get blockedPartitions(): number {
-    return this.waiting.cursors.filter((cursor) => !this.hasEntryMemory(cursor) || this.isOutOfMemory(cursor)).length
+    const isFull = this.isStarving && this.budget.bytes >= this.limit
+    return this.cursors.filter((cursor) => {
+      const { newest } = cursor.queue.entries
+      if (newest !== null && this.cutShort.has(newest)) return true
+      const mayFetch = !isFull || (cursor.isCaughtUp && this.budget.bytes < 2 * this.half)
+      if (!mayFetch && this.isStarved(cursor, this.cursors)) return true
+      return !this.hasEntryMemory(cursor) || this.isOutOfMemory(cursor)
+    }).length
   }
 
   /** Whether the next task is from the same batch as the last one. */
@@ -118,19 +135,15 @@ export class Scheduler {
   }
 
   /** Finishes a task. If its entry is not done, it is dispatched again at `dueMs`, or never. */
-  end({ cursor, entry }: Task, dueMs: number | null): void {
+  end({ cursor, entry, account, startedMs, isComplete }: Task, dueMs: number | null, clock?: { now(): number }): void {
     const { owner } = cursor
+    this.waiting.end(account, clock !== undefined && this.waiting.isContended ? clock.now() - startedMs : 0, isComplete)
     owner.running--
     entry.isRunning = false
     if (dueMs !== null && !entry.isDone) cursor.queue.retry(entry, dueMs)
     if (entry.key === null) return
     owner.runningKeys.delete(entry.key)
     if (entry.isDone) owner.cursor.queue.releaseKey(entry.key)
-  }
-
-  /** Counts the duration of a task against its topic. The clock is read only if another topic has records. */
-  charge({ cursor, startedMs }: Task, clock: { now(): number }): void {
-    if (this.waiting.isContended) this.waiting.charge(cursor.topic, clock.now() - startedMs)
   }
 
   /** Whether a partition that is being revoked has no more work. */
@@ -140,6 +153,8 @@ export class Scheduler {
 
   /** Frees memory that others need. Returns the time at which something is due without another change. */
   review(cursors: readonly Cursor[], nowMs: number): number {
+    this.cursors = cursors
+    this.hasSeveralTopics = cursors.some(({ topic }) => topic !== cursors[0]?.topic)
     const dueMs = this.reviewStalls(cursors, nowMs)
     this.fullSince = this.budget.bytes < this.half ? null : (this.fullSince ?? nowMs)
     const reserveMs = (this.fullSince ?? Number.POSITIVE_INFINITY) + RESERVE_AFTER_MS
@@ -165,9 +180,10 @@ export class Scheduler {
     const hasReserve = this.usesReserve && this.budget.bytes < 2 * this.half
     const smallTopics = hasReserve ? topicsWithinShare(all, this.reserve) : null
     const isDue = (cursor: Cursor): boolean => {
+      if (smallTopics?.has(cursor.topic) === true) return true
       const keepsUp = hasReserve && cursor.isCaughtUp
       if (!this.isStarved(cursor, all)) return keepsUp && cursor.queue.bytes < this.reserve / all.length
-      return hasCapacity || keepsUp || (smallTopics !== null && (backlogRoom > 0 || smallTopics.has(cursor.topic)))
+      return hasCapacity || keepsUp || (hasReserve && backlogRoom > 0)
     }
     const cursors = wanted.filter(isDue).sort(byTurn)
     const bytes = hasCapacity
@@ -225,14 +241,19 @@ export class Scheduler {
     const { owner, queue } = cursor
     const entry = mayDispatch(owner) ? this.nextEntry(cursor, nowMs) : undefined
     if (entry === undefined) return null
-    if (this.mode.records > 1) this.fillBatch(cursor, entry)
+    const isBatch = this.mode.records > 1 && !cursor.isLoading
+    if (isBatch && queue.hasOpenRecords) queue.extend(entry, this.mode.records)
+    const { count } = entry
+    if (isBatch) this.fillBatch(cursor, entry)
     owner.running++
     entry.isRunning = true
     if (entry.next > queue.begun) queue.begun = entry.next
     owner.firstUncommitted ??= queue.position
     if (entry.key !== null) owner.runningKeys.add(entry.key)
     if (this.mode.records === 1 && entry.bytes > this.largestRecord) this.largestRecord = entry.bytes
-    return { cursor, entry, startedMs: nowMs }
+    const account = this.waiting.start(cursor)
+    const isComplete = isBatch && !queue.hasMore
+    return { cursor, entry, startedMs: nowMs, account, isMerged: entry.count > count, isComplete }
   }
 
   /** Forms the batches of every mode: adds all buffered records of a cursor to its newest entry, up to the limits. */
@@ -243,12 +264,11 @@ export class Scheduler {
       maxRecords,
       targetRecords?.(cursor, (entry.records[0] as ConsumedRecord).offset) ?? maxRecords,
     )
-    if (cursor.isLoading) return
-    if (queue.hasOpenRecords) queue.extend(entry, maxRecords)
     let logBytes = queue.openLogBytes
-    while (entry.count < target && queue.nextLogBytes !== null && this.mayGrow(entry)) {
+    while (entry.count < target && queue.nextLogBytes !== null) {
       logBytes += queue.nextLogBytes
       if (logBytes > this.maxTaskBytes) return
+      if (!this.mayGrow(cursor, entry)) return void this.cutShort.add(entry)
       try {
         const records = queue.openOne()
         if (records.length > 0) this.opened(cursor, records)
@@ -261,9 +281,11 @@ export class Scheduler {
     }
   }
 
-  /** Whether there is memory for a larger batch. Slow handlers of other partitions must not reduce it to one record. */
-  private mayGrow({ bytes }: Entry): boolean {
-    return bytes < this.half / 128 || (this.budget.entryBytes < this.half && this.budget.openBytes < this.limit)
+  /** Whether there is memory for a larger batch. Whatever slow handlers hold, it gets its share of the reserve. */
+  private mayGrow(cursor: Cursor, { bytes }: Entry): boolean {
+    if (bytes < this.half / 128 || (this.budget.entryBytes < this.half && this.budget.openBytes < this.limit))
+      return true
+    return bytes < this.waiting.shareOf(cursor, this.reserve) && this.mayOpen(cursor)
   }
 
   private nextEntry(cursor: Cursor, nowMs: number): Entry | undefined {
@@ -316,8 +338,12 @@ export class Scheduler {
     return queue.entryBytes < this.reserve / 16 && entryBytes < this.half + this.reserve
   }
 
-  private mayOpen({ isCaughtUp }: Cursor): boolean {
-    return this.budget.openBytes < this.limit + (isCaughtUp ? this.reserve : 0)
+  private mayOpen(cursor: Cursor): boolean {
+    const excess = this.budget.openBytes - this.limit
+    if (excess < (cursor.isCaughtUp ? this.reserve : 0)) return true
+    return (
+      excess < 2 * this.reserve && this.waiting.isTopicWithinShare(cursor, this.reserve, ({ queue }) => queue.openBytes)
+    )
   }
 
   private isOutOfMemory(cursor: Cursor): boolean {

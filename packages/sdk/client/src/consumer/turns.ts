@@ -1,85 +1,101 @@
-/** After a very long call, a topic waits for at most this much handler time of each other topic. */
-const MAX_LEAD_MS = 1_000
-/** A call that takes longer than this and than all recent ones of its topic has stalled. */
-const MIN_STALL_MS = 100
-const PEAK_DECAY = 0.99
+import { getOrInsert } from '@millrace/base'
+import { FairQueue, Member } from './fair-queue.ts'
 
-interface Topic<Cursor> {
-  /** Its cursors that have records, in round-robin order. */
-  readonly cursors: Set<Cursor>
-  /** The handler time that it has used. */
-  usedMs: number
+interface Source {
+  readonly topic: string
+  readonly queue: { readonly isEmpty: boolean }
+  /** The cursors of one owner replace each other and share an account, so that a seek does not reset the used time. */
+  readonly owner?: object
+}
+
+/** The places of a cursor in the two levels of queues. */
+export interface Account<Cursor> {
+  readonly topic: Member<FairQueue<Cursor>>
+  readonly partition: Member<Cursor>
 }
 
 /**
- * Decides whose records are dispatched next. Topics share the handlers' time equally (start-time fair queuing), so that
- * neither the many partitions nor the slow records of a backlog crowd out another topic. The partitions of a topic take
- * turns.
+ * Decides whose records are dispatched next. Topics share the handlers equally, and so do the partitions of a topic, so
+ * that neither the many partitions nor the slow records of a backlog crowd out the others.
  */
-export class Turns<Cursor extends { readonly topic: string; readonly queue: { readonly isEmpty: boolean } }> {
-  private readonly byName = new Map<string, Topic<Cursor>>()
-  /** The topics in ascending order of `usedMs`. */
-  private readonly order: Topic<Cursor>[] = []
-  /** The used time of the topic that was served last. One that was idle or blocked continues from here. */
-  private servedMs = 0
-  /** The duration of each topic's longest recent call. It decays with each further call. */
-  private readonly peaksMs = new Map<string, number>()
+export class Turns<Cursor extends Source> {
+  private readonly topics = new FairQueue<FairQueue<Cursor>>()
+  private readonly byName = new Map<string, Member<FairQueue<Cursor>>>()
+  private readonly accounts = new WeakMap<object, Account<Cursor>>()
 
   get cursors(): Cursor[] {
-    return this.order.flatMap(({ cursors }) => [...cursors])
+    return this.topics.members.flatMap((topic) => topic.value.members.map(({ value }) => value))
   }
 
-  /** Whether several topics have records, so that their time has to be measured. */
+  /** Whether several cursors have records, so that their time has to be measured. */
   get isContended(): boolean {
-    return this.order.length > 1
+    const { members } = this.topics
+    return members.length > 1 || (members[0]?.value.members.length ?? 0) > 1
+  }
+
+  /** The part of `total` that is due to a cursor with records. */
+  shareOf(cursor: Cursor, total: number): number {
+    return total / this.topics.members.length / this.accountOf(cursor).topic.value.members.length
+  }
+
+  /** Whether the topic of a cursor uses less than an equal part of `total`. */
+  isTopicWithinShare(cursor: Cursor, total: number, used: (cursor: Cursor) => number): boolean {
+    let rest = total / this.topics.members.length
+    return this.accountOf(cursor).topic.value.members.every(({ value }) => (rest -= used(value)) > 0)
   }
 
   add(cursor: Cursor): void {
-    const known = this.byName.get(cursor.topic)
-    if (known !== undefined) return void known.cursors.add(cursor)
-    const topic = { cursors: new Set([cursor]), usedMs: this.servedMs }
-    this.byName.set(cursor.topic, topic)
-    this.insert(topic)
+    const { topic, partition } = this.accountOf(cursor)
+    partition.value = cursor
+    topic.value.add(partition)
+    this.topics.add(topic)
   }
 
   /** Offers the cursors to `begin` in turn, and returns its first result that is not null. */
   next<T>(begin: (cursor: Cursor) => T | null): T | null {
-    for (let at = 0; at < this.order.length; at++) {
-      const { cursors, usedMs } = this.order[at] as Topic<Cursor>
-      for (const cursor of cursors) {
-        const result = begin(cursor)
-        if (result !== null) {
-          if (cursors.size > 1 && cursors.delete(cursor)) cursors.add(cursor)
-          this.servedMs = Math.max(this.servedMs, usedMs)
-          if (this.isContended) this.advance(cursor.topic, 0)
-          return result
-        }
-        if (cursor.queue.isEmpty) cursors.delete(cursor)
-        if (cursors.size > 0) continue
-        this.byName.delete(cursor.topic)
-        this.order.splice(at--, 1)
+    const topics = this.topics.members
+    for (let topicAt = 0; topicAt < topics.length;) {
+      const topic = topics[topicAt] as Member<FairQueue<Cursor>>
+      const { members } = topic.value
+      for (let at = 0; at < members.length;) {
+        const partition = members[at] as Member<Cursor>
+        const result = begin(partition.value)
+        if (result !== null) return result
+        if (partition.value.queue.isEmpty) topic.value.remove(partition)
+        else at++
       }
+      if (members.length === 0) this.topics.remove(topic)
+      else topicAt++
     }
     return null
   }
 
-  /** Counts a call against its topic. A single stall counts only in part, or the topic would wait as long again. */
-  charge(name: string, durationMs: number): void {
-    const peakMs = this.peaksMs.get(name) ?? 0
-    this.peaksMs.set(name, Math.max(durationMs, PEAK_DECAY * peakMs))
-    this.advance(name, Math.min(durationMs, Math.max(MIN_STALL_MS, peakMs)))
+  /** Counts a call as running, until the result is passed to `end`. */
+  start(cursor: Cursor): Account<Cursor> {
+    const account = this.accountOf(cursor)
+    this.topics.start(account.topic)
+    account.topic.value.start(account.partition)
+    return account
   }
 
-  /** Adds handler time to a topic, and moves it behind all that have used no more. */
-  private advance(name: string, durationMs: number): void {
-    const topic = this.byName.get(name)
-    if (topic === undefined) return
-    topic.usedMs = Math.min(Math.max(topic.usedMs, this.servedMs) + durationMs, this.servedMs + MAX_LEAD_MS)
-    this.order.splice(this.order.indexOf(topic), 1)
-    this.insert(topic)
+  /**
+   * A partition gets one complete batch per turn. Otherwise a quiet one would spend its whole share on the cost per call
+   * of tiny batches, while a busy one falls behind.
+   */
+  end({ topic, partition }: Account<Cursor>, durationMs: number, isCompleteBatch = false): void {
+    this.topics.end(topic, durationMs)
+    topic.value.end(partition, durationMs)
+    if (!isCompleteBatch) return
+    this.topics.countCompleteBatch(topic, topic.value.members.length)
+    topic.value.countCompleteBatch(partition, 1)
   }
 
-  private insert(topic: Topic<Cursor>): void {
-    this.order.splice(this.order.findLastIndex(({ usedMs }) => usedMs <= topic.usedMs) + 1, 0, topic)
+  private accountOf(cursor: Cursor): Account<Cursor> {
+    const known = this.accounts.get(cursor.owner ?? cursor)
+    if (known !== undefined) return known
+    const topic = getOrInsert(this.byName, cursor.topic, () => new Member(new FairQueue<Cursor>()))
+    const account = { topic, partition: new Member(cursor) }
+    this.accounts.set(cursor.owner ?? cursor, account)
+    return account
   }
 }

@@ -179,7 +179,8 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
       [Symbol.asyncIterator]: () => {
         this.begin('loop')
         const { maxBatchRecords: limit, rebalanceTimeoutMs } = this.settings
-        return this.loop.batches(limit === undefined ? new BatchPace(this.cluster.world, rebalanceTimeoutMs) : {})
+        const pace = new BatchPace(this.cluster.world, this.fetchLoop.scheduler, rebalanceTimeoutMs)
+        return this.loop.batches(limit === undefined ? pace : {})
       },
     }
   }

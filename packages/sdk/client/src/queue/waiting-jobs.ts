@@ -56,9 +56,10 @@ export class WaitingJobs {
     return this.turns.next(({ queue }) => queue.values().next().value ?? null)
   }
 
-  /** Counts an attempt against its topic. */
-  charge(job: Job, durationMs: number): void {
-    if (this.turns.isContended) this.turns.charge(job.topic, durationMs)
+  /** Counts an attempt against its topic. The result must be called when the attempt ends. */
+  start(job: Job): (durationMs: number) => void {
+    const account = this.turns.start(this.topicOf(job))
+    return (durationMs) => this.turns.end(account, durationMs)
   }
 
   finished(job: Job, startMs: number, nowMs: number): void {

@@ -161,6 +161,7 @@ export class Worker {
   private async run(job: Job, startMs: number): Promise<void> {
     const { world, attempt, changed, fail } = this.deps
     let verdict: Verdict = 'release'
+    const charge = this.waiting.start(job)
     this.running++
     try {
       verdict = await attempt(job)
@@ -170,7 +171,7 @@ export class Worker {
     this.running--
     this.isolation.remove(job)
     const endMs = world.now()
-    this.waiting.charge(job, endMs - startMs)
+    charge(endMs - startMs)
     if (verdict === 'accept' || verdict === 'reject') this.waiting.finished(job, startMs, endMs)
     if (typeof verdict === 'string') this.finish(job, verdict)
     else if (this.state === 'working' && job.loss === null) this.delay(job, verdict)

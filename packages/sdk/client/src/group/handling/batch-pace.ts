@@ -1,30 +1,68 @@
 import type { Cursor, OwnedPartition } from '../../consumer/cursor.ts'
-import type { Task } from '../../consumer/scheduler.ts'
+import type { Scheduler, Task } from '../../consumer/scheduler.ts'
 import type { ClientWorld } from '../../world.ts'
 
-/** A batch should take about this long at most, which is well within the default timeout of `close`. */
-const TARGET_MS = 5_000
+/** A loop's batch should take about this long at most, which is well within the default timeout of `close`. */
+const LOOP_TARGET_MS = 5_000
+/** The target while the records of another topic may have to wait for the batch. */
+const SHARED_TARGET_MS = 500
+/** A batch may always take this multiple of the cost per call, which fewer records would not save. */
+const CALL_COST_FACTOR = 4
 /** A few quick records say little about the next ones, so a batch grows by this factor at most. */
 const MAX_GROWTH = 16
+/** Only a larger batch reveals the cost per call, so one in this many of the smallest batches is followed by one. */
+const PROBE_INTERVAL = 8
+
+interface Call {
+  readonly count: number
+  readonly ms: number
+}
+
+interface Pace {
+  size: number
+  /** The estimated part of a call's duration that does not depend on its records. */
+  callCostMs: number
+  /** The call that is compared with the next one of half or twice its size. */
+  reference: Call
+  unmergedCalls: number
+}
 
 /**
- * Limits the batches of a group's `batches()` loop to what it handles in a few seconds. A loop can neither stop early
- * nor mark a part of its batch, so one that outlasts a rebalance or a close would never be committed.
+ * Limits batches by their duration, so that other topics get their turn. A `batches()` loop is limited with a single
+ * topic, too: it cannot mark a part of its batch, so one that outlasts a rebalance or a close would never be committed.
  */
 export class BatchPace {
-  private readonly world: ClientWorld
-  private readonly targetMs: number
-  private readonly sizes = new WeakMap<OwnedPartition, number>()
+  private readonly clock: Pick<ClientWorld, 'now'>
+  private readonly scheduler: Scheduler
+  private readonly maxMs: number
+  private readonly paces = new WeakMap<OwnedPartition, Pace>()
 
-  constructor(world: ClientWorld, rebalanceTimeoutMs: number) {
-    this.world = world
-    this.targetMs = Math.min(TARGET_MS, rebalanceTimeoutMs / 4)
+  constructor(clock: BatchPace['clock'], scheduler: Scheduler, rebalanceTimeoutMs = Number.POSITIVE_INFINITY) {
+    this.clock = clock
+    this.scheduler = scheduler
+    this.maxMs = rebalanceTimeoutMs / 4
   }
 
-  readonly targetRecords = ({ owner }: Cursor): number => this.sizes.get(owner) ?? 1
-
-  readonly onHandled = ({ cursor, entry: { count }, startedMs }: Task): void => {
-    const inTime = (count * this.targetMs) / Math.max(1, this.world.now() - startedMs)
-    this.sizes.set(cursor.owner, Math.min(inTime, Math.max(MAX_GROWTH * count, this.targetRecords(cursor))))
+  readonly targetRecords = ({ owner }: Cursor): number => {
+    const { hasSeveralTopics, mode } = this.scheduler
+    return hasSeveralTopics || mode.order === 'loop' ? (this.paces.get(owner)?.size ?? 1) : Number.POSITIVE_INFINITY
   }
+
+  readonly onHandled = ({ cursor: { owner }, entry: { count }, startedMs, isMerged }: Task): void => {
+    const call = { count, ms: Math.max(1, this.clock.now() - startedMs) }
+    const pace = this.paces.get(owner) ?? { size: 1, callCostMs: 0, reference: call, unmergedCalls: 0 }
+    const isComparable = count >= 2 * pace.reference.count || 2 * count <= pace.reference.count
+    pace.callCostMs = Math.min(call.ms, isComparable ? callCostMs(pace.reference, call) : pace.callCostMs)
+    if (isComparable || !isMerged) pace.reference = call
+    const probeMs = !isMerged && pace.unmergedCalls++ % PROBE_INTERVAL === 0 ? 2 * call.ms : 0
+    const targetMs = this.scheduler.hasSeveralTopics ? SHARED_TARGET_MS : LOOP_TARGET_MS
+    const limitMs = Math.min(this.maxMs, Math.max(targetMs, CALL_COST_FACTOR * pace.callCostMs, probeMs))
+    pace.size = Math.min(count * (limitMs / call.ms), Math.max(MAX_GROWTH * count, pace.size))
+    this.paces.set(owner, pace)
+  }
+}
+
+/** Extrapolates from two calls of different sizes to one without records. */
+function callCostMs(a: Call, b: Call): number {
+  return Math.min(a.ms, b.ms, (a.ms * b.count - b.ms * a.count) / (b.count - a.count))
 }

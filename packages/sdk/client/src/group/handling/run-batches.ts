@@ -7,6 +7,7 @@ import { DecodingError } from '../../records/formats.ts'
 import { backoff } from '../../retry.ts'
 import { isAccessError } from '../../security/authorization-error.ts'
 import type { ClientWorld } from '../../world.ts'
+import { BatchPace } from './batch-pace.ts'
 import {
   type HandlerContext,
   RETRY_DEFAULTS,
@@ -34,6 +35,8 @@ export async function runBatches<K, V>(
   const retryDelay = typeof retry === 'function' ? retry : exponentialDelay(world, retry)
   /** The first unhandled record of each partition whose last call has failed, and how often it has failed. */
   const lastFailures = new WeakMap<OwnedPartition, { readonly offset: number; readonly failures: number }>()
+  const { maxBatchRecords } = fetchLoop.settings
+  const pace = maxBatchRecords === undefined ? new BatchPace(world, fetchLoop.scheduler) : null
   let running = 0
 
   /** Rejects with an error that stops the consumer. */
@@ -48,6 +51,7 @@ export async function runBatches<K, V>(
       () => null,
       (error: unknown) => ({ error }),
     )
+    if (failure === null) pace?.onHandled(task)
     const handled = cursor.isLive ? cursor.queue.splitAtHandled(entry) : 0
     counts.recordsHandled += handled
     if (failure === null) {
@@ -84,9 +88,9 @@ export async function runBatches<K, V>(
     Promise.resolve(offsets).then(onSkipped).catch(fail)
   }
 
-  const { maxBatchRecords = Number.POSITIVE_INFINITY } = fetchLoop.settings
   fetchLoop.scheduler.mode = {
-    records: maxBatchRecords,
+    records: maxBatchRecords ?? Number.POSITIVE_INFINITY,
+    targetRecords: pace?.targetRecords,
     order: 'partition',
     isInterruptible: true,
     asBuffers: true,

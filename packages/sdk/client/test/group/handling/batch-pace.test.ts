@@ -6,7 +6,7 @@ const COUNT = 40
 
 it.each([
   { recordMs: 0, options: {}, expected: [1, 16, 23] },
-  { recordMs: 5_000, options: {}, expected: [1, 1, 1] },
+  { recordMs: 5_000, options: {}, expected: [1, 2, 1] },
   { recordMs: 2_000, options: { rebalanceTimeoutMs: 8_000 }, expected: [1, 1, 1] },
   { recordMs: 500, options: { maxBatchRecords: 15 }, expected: [15, 15, 10] },
 ])('a loop with $recordMs ms per record and $options gets batches of $expected', async (given) => {
