@@ -45,7 +45,7 @@ export class FairQueue<T> {
 
   remove(member: Member<T>): void {
     const { order } = this
-    for (let at = member.index + 1; at < order.length; at++) this.place(order[at] as Member<T>, at - 1)
+    for (let at = member.index + 1; at < order.length; at++) this.moveTo(order[at] as Member<T>, at - 1)
     order.pop()
     member.index = -1
   }
@@ -80,13 +80,13 @@ export class FairQueue<T> {
     const { order } = this
     let at = member.index
     if (at === -1 || order.length === 1) return
-    for (; at > 0 && precedes(member, order[at - 1] as Member<T>); at--) this.place(order[at - 1] as Member<T>, at)
+    for (; at > 0 && precedes(member, order[at - 1] as Member<T>); at--) this.moveTo(order[at - 1] as Member<T>, at)
     for (; at + 1 < order.length && !precedes(member, order[at + 1] as Member<T>); at++)
-      this.place(order[at + 1] as Member<T>, at)
-    this.place(member, at)
+      this.moveTo(order[at + 1] as Member<T>, at)
+    this.moveTo(member, at)
   }
 
-  private place(member: Member<T>, index: number): void {
+  private moveTo(member: Member<T>, index: number): void {
     this.order[index] = member
     member.index = index
   }

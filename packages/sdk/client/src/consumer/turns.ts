@@ -8,7 +8,7 @@ interface Source {
   readonly owner?: object
 }
 
-/** The places of a cursor in the two levels of queues. */
+/** The members of a cursor in the two levels of queues. */
 export interface Account<Cursor> {
   readonly topic: Member<FairQueue<Cursor>>
   readonly partition: Member<Cursor>
