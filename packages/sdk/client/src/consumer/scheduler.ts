@@ -1,3 +1,4 @@
+import { getOrInsert } from '@millrace/base'
 import type { ConsumedRecord } from '../records/record.ts'
 import type { Cursor, OwnedPartition } from './cursor.ts'
 import type { Entry } from './entries.ts'
@@ -63,6 +64,8 @@ export class Scheduler {
   private cursors: readonly Cursor[] = []
   /** The batches that would be larger if there were memory. */
   private readonly cutShort = new WeakSet<Entry>()
+  /** Caches which topics are within their share at this memory use, because each waiting partition asks. */
+  private shares: { readonly openBytes: number; readonly isWithin: Map<string, boolean> } | null = null
   private readonly half: number
   /** The maximum size of a task's records, as they are in the log. A single larger batch is not split. */
   private readonly maxTaskBytes: number
@@ -154,6 +157,7 @@ export class Scheduler {
   /** Frees memory that others need. Returns the time at which something is due without another change. */
   review(cursors: readonly Cursor[], nowMs: number): number {
     this.cursors = cursors
+    this.shares = null
     this.hasSeveralTopics = cursors.some(({ topic }) => topic !== cursors[0]?.topic)
     const dueMs = this.reviewStalls(cursors, nowMs)
     this.fullSince = this.budget.bytes < this.half ? null : (this.fullSince ?? nowMs)
@@ -339,10 +343,13 @@ export class Scheduler {
   }
 
   private mayOpen(cursor: Cursor): boolean {
-    const excess = this.budget.openBytes - this.limit
+    const { openBytes } = this.budget
+    const excess = openBytes - this.limit
     if (excess < (cursor.isCaughtUp ? this.reserve : 0)) return true
-    return (
-      excess < 2 * this.reserve && this.waiting.isTopicWithinShare(cursor, this.reserve, ({ queue }) => queue.openBytes)
+    if (excess >= 2 * this.reserve) return false
+    if (this.shares?.openBytes !== openBytes) this.shares = { openBytes, isWithin: new Map() }
+    return getOrInsert(this.shares.isWithin, cursor.topic, () =>
+      this.waiting.isTopicWithinShare(cursor, this.reserve, ({ queue }) => queue.openBytes),
     )
   }
 

@@ -199,6 +199,19 @@ it('gives a topic its share of the reserve while slow batches hold the memory, a
   expect(scheduler.blockedPartitions).toBe(waiting + 1)
 })
 
+it('sums the memory of a topic once per task, however many of its partitions wait for memory', () => {
+  const { scheduler, cursors } = schedulerOf('partition', 200)
+  for (const cursor of cursors) fill(scheduler, cursor, 1)
+  takeAll(scheduler, 0)
+  scheduler.review(cursors, 0)
+  let reads = 0
+  for (const { queue } of cursors.filter((cursor) => cursor.queue.openBytes === 0))
+    Object.defineProperty(queue, 'openBytes', { get: () => 0 * reads++ })
+  expect(scheduler.take(0)).toBeNull()
+  expect(scheduler.blockedPartitions).toBeGreaterThan(100)
+  expect(reads).toBeLessThan(cursors.length)
+})
+
 describe('the pace of batches', () => {
   it.each([
     { order: 'partition', other: 'orders', callMs: 0, recordMs: 25, expected: [300] },
