@@ -60,6 +60,12 @@ export class BatchPace {
     pace.size = Math.min(count * (limitMs / call.ms), Math.max(MAX_GROWTH * count, pace.size))
     this.paces.set(owner, pace)
   }
+
+  /** Lets the next batch be larger than this one, however long it took. It is called after `onHandled`. */
+  grow({ cursor, entry }: Task): void {
+    const pace = this.paces.get(cursor.owner)
+    if (pace !== undefined) pace.size = Math.max(pace.size, MAX_GROWTH * entry.count)
+  }
 }
 
 /** Extrapolates from two calls of different sizes to one without records. */

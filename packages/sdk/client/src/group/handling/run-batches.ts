@@ -55,8 +55,10 @@ export async function runBatches<K, V>(
     const handled = cursor.isLive ? cursor.queue.splitAtHandled(entry) : 0
     counts.recordsHandled += handled
     if (failure === null) {
+      if (handled > 0 || !cursor.isLive) return
       // The handler may be waiting for a larger batch. Fetching again also keeps it from spinning.
-      if (handled === 0 && cursor.isLive) fetchLoop.refetch(cursor)
+      pace?.grow(task)
+      fetchLoop.refetch(cursor)
       return
     }
     counts.handlerErrors++

@@ -21,3 +21,17 @@ it.each([
   }
   expect(sizes).toEqual(given.expected)
 })
+
+it('gives a larger batch to a slow handler that has marked nothing', async () => {
+  await using cluster = await FakeCluster.with('orders')
+  cluster.topic('payments', 1)
+  for (let at = 0; at < COUNT; at++) cluster.write('orders', 0, `${at}`)
+  ScriptedGroup.on(cluster)
+  const consumer = cluster.client().consumer({ group: 'billing', topics: ['orders', 'payments'] })
+  const sizes: number[] = []
+  await consumer.runBatches({ mark: 'manual' }, ({ records }) => {
+    if (sizes.push(records.length) === 6 || records.length === COUNT) void consumer.close()
+    else cluster.time.skip(100 * records.length)
+  })
+  expect(sizes).toEqual([1, 16, COUNT])
+})
