@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, timerMs } from '@millrace/base'
 import { ConsumerGroupHeartbeatApi } from '@millrace/protocol'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { ConsumerGroupMetadata } from '../../cluster/committed-offsets.ts'
@@ -97,7 +97,10 @@ export class Member {
   async replaceIdentity(): Promise<void> {
     if (this.hasRevokedAll) return
     this.replacing ??= orAborted(new Promise<void>((done) => this.membership?.replaceIdentity(done)), this.deps.signal)
+    // The coordinator does not know of this revocation, so it would never time out a handler that hangs.
+    const timer = this.deps.cluster.world.after(timerMs(this.settings.rebalanceTimeoutMs), () => this.loseAll())
     await this.replacing.catch(() => undefined)
+    timer.cancel()
     this.replacing = null
   }
 
@@ -112,9 +115,7 @@ export class Member {
 
   private start(protocol: 'classic' | 'consumer'): void {
     const { cluster, coordinators, joinPool, signal, onMembership } = this.deps
-    this.session ??= new Session(signal, cluster.world, () => {
-      if (!this.hasRevokedAll) this.reconciler.loseAll()
-    })
+    this.session ??= new Session(signal, cluster.world, () => this.loseAll())
     const { reconciler, session, settings, topics } = this
     if (protocol === 'classic') {
       const joinCoordinators = new Coordinators(cluster, joinPool)
@@ -127,6 +128,10 @@ export class Member {
       this.membership = new ConsumerProtocolMember(deps, settings, topics)
     }
     this.membership.start()
+  }
+
+  private loseAll(): void {
+    if (!this.hasRevokedAll) this.reconciler.loseAll()
   }
 
   private failed(error: Error): void {

@@ -78,6 +78,33 @@ describe('the renewal of offsets', () => {
     expect(cluster.count(OffsetCommitApi)).toBe(requests)
   })
 
+  it('rejoins after the rebalance timeout if it gets no response while a handler hangs', async () => {
+    await using cluster = await FakeCluster.with(topic, 2)
+    cluster.script(OffsetCommitApi, () => 'close')
+    const group = ScriptedGroup.on(cluster)
+    group.committed.set('refunds/0', 0)
+    cluster.write(topic, 0, 'a')
+    const options = { group: 'billing', topics: [topic], commit: 'manual', rebalanceTimeoutMs: 3_000 } as const
+    const consumer = cluster.client().consumer(options)
+    const hanging = Promise.withResolvers<void>()
+    const started: number[] = []
+    void consumer.run({ concurrency: 2 }, async ({ partition }) => {
+      if (started.push(partition) === 1) await hanging.promise
+    })
+    try {
+      await expect.poll(() => started).toEqual([0])
+      for (let ms = 0; ms < INTERVAL_MS + 10_000; ms += 2_000) {
+        cluster.time.skip(2_000)
+        await group.heartbeats(2)
+      }
+      expect(cluster.count(OffsetCommitApi)).toBeGreaterThan(0)
+      cluster.write(topic, 1, 'b')
+      await expect.poll(() => started).toContain(1)
+    } finally {
+      hanging.resolve()
+    }
+  })
+
   it('completes before a transaction commits the same partition', async () => {
     await using cluster = await FakeCluster.with(topic, 2)
     const release = hold(cluster, OffsetCommitApi, 1)
