@@ -9,8 +9,7 @@ const PEAK_DECAY = 0.99
 /** What a topic or partition has used of the handlers. Only its `FairQueue` changes the figures. */
 export class Member<T> {
   value: T
-  /** Its position in the queue, or -1 while it is idle. */
-  index = -1
+  isQueued = false
   running = 0
   usedMs = 0
   /** The duration of its longest recent call. It decays with each further call. */
@@ -37,17 +36,18 @@ export class FairQueue<T> {
   }
 
   add(member: Member<T>): void {
-    if (member.index !== -1) return
+    if (member.isQueued) return
     member.usedMs = Math.max(member.usedMs, this.servedMs - IDLE_CREDIT_MS)
-    member.index = this.order.push(member) - 1
-    this.reorder(member)
+    this.insert(member)
   }
 
   remove(member: Member<T>): void {
     const { order } = this
-    for (let at = member.index + 1; at < order.length; at++) this.moveTo(order[at] as Member<T>, at - 1)
-    order.pop()
-    member.index = -1
+    // A member is near the front when its call starts, and near the back when it ends.
+    if (order[0] === member) order.shift()
+    else if (order.at(-1) === member) order.pop()
+    else order.splice(order.lastIndexOf(member), 1)
+    member.isQueued = false
   }
 
   start(member: Member<T>): void {
@@ -75,20 +75,24 @@ export class FairQueue<T> {
     this.reorder(member)
   }
 
-  /** Moves a member behind all that it does not precede. */
   private reorder(member: Member<T>): void {
-    const { order } = this
-    let at = member.index
-    if (at === -1 || order.length === 1) return
-    for (; at > 0 && precedes(member, order[at - 1] as Member<T>); at--) this.moveTo(order[at - 1] as Member<T>, at)
-    for (; at + 1 < order.length && !precedes(member, order[at + 1] as Member<T>); at++)
-      this.moveTo(order[at + 1] as Member<T>, at)
-    this.moveTo(member, at)
+    if (!member.isQueued || this.order.length === 1) return
+    this.remove(member)
+    this.insert(member)
   }
 
-  private moveTo(member: Member<T>, index: number): void {
-    this.order[index] = member
-    member.index = index
+  /** Puts a member behind all that it does not precede. The search is binary, because it runs for each record. */
+  private insert(member: Member<T>): void {
+    const { order } = this
+    let low = 0
+    for (let high = order.length; low < high;) {
+      const middle = (low + high) >> 1
+      if (precedes(member, order[middle] as Member<T>)) high = middle
+      else low = middle + 1
+    }
+    if (low === order.length) order.push(member)
+    else order.splice(low, 0, member)
+    member.isQueued = true
   }
 }
 
