@@ -45,6 +45,8 @@ export class FetchLoop {
   private readonly deps: FetchLoopDeps
   private readonly fetcher: Fetcher
   private readonly owners = new Map<string, OwnedPartition>()
+  /** Whether the last `take` has decoded a batch. */
+  private hasDecoded = false
   private listeners: (() => void)[] = []
   private timer: ClientTimer | null = null
   /** The next turn of the event loop, and whether the scheduler and the application must check again then. */
@@ -61,7 +63,10 @@ export class FetchLoop {
     const preparation = new RecordPreparation({ cluster, decoder, signal, fail, changed }, settings.giveUpAfterMs)
     this.scheduler = new Scheduler(
       settings.prefetchBytes,
-      (cursor, records) => preparation.begin(cursor, records),
+      (cursor, records) => {
+        this.hasDecoded = true
+        preparation.begin(cursor, records)
+      },
       settings.maxPartitionBytes,
     )
     this.fetcher = new Fetcher({ cluster, pool, signal, group, scheduler: this.scheduler, fetchLoop: this }, settings)
@@ -144,10 +149,11 @@ export class FetchLoop {
     const { scheduler } = this
     if (this.isClosed || !this.mayContinue()) return null
     try {
+      this.hasDecoded = false
       const task = scheduler.take(this.deps.cluster.world.now())
       // Records that were fetched before an error are still valid.
       if (task === null && this.fetcher.failure !== null) throw this.fetcher.failure
-      if (task === null || !this.isUnconfirmed()) return task
+      if (task === null || !this.hasDecoded || !this.isUnconfirmed()) return task
       // Decoding a batch takes long enough for the process to be paused meanwhile.
       this.end(task, 0)
       this.changed()

@@ -149,7 +149,7 @@ export class RecordQueue {
     const records = this.hasOpenRecords ? [this.batch.records[this.at] as ConsumedRecord] : NONE
     const entry = new Entry(records, this.taken, this.takenEpoch)
     this.entries.add(entry)
-    this.attribute(entry, records.length, totalSize(records))
+    this.attribute(entry, records.length, records === NONE ? 0 : recordSize(records[0] as ConsumedRecord))
     return entry
   }
 
