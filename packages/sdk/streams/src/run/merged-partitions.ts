@@ -4,6 +4,8 @@ import { checkReached } from './restore.ts'
 
 /** For all partitions together. */
 const PREFETCH_BYTES = 32 << 20
+/** A merged batch is applied without yielding to the event loop, and its changes are written at once. */
+const MAX_BATCH_RECORDS = 10_000
 
 /** A partition, and the offset that a load must at least reach. */
 export interface Backlog {
@@ -70,7 +72,10 @@ async function refill(cursors: readonly Cursor[]): Promise<Cursor[]> {
   return cursors.filter(hasRecord)
 }
 
-/** Takes records until a cursor needs its next batch. One with an implausible timestamp comes first, so that it does not delay its partition. */
+/**
+ * Takes records up to the limit, or until a cursor needs its next batch. One with an implausible timestamp comes first,
+ * so that it does not delay its partition.
+ */
 function takeOldest(cursors: readonly Cursor[]): ConsumedRecord[] {
   const now = Date.now()
   const nextTime = ({ records, at }: Cursor): number => {
@@ -81,6 +86,6 @@ function takeOldest(cursors: readonly Cursor[]): ConsumedRecord[] {
   for (;;) {
     const oldest = cursors.reduce((a, b) => (nextTime(b) < nextTime(a) ? b : a))
     taken.push(oldest.records[oldest.at++] as ConsumedRecord)
-    if (oldest.at === oldest.records.length) return taken
+    if (oldest.at === oldest.records.length || taken.length === MAX_BATCH_RECORDS) return taken
   }
 }
