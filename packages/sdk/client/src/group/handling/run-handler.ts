@@ -109,9 +109,17 @@ export async function runHandler<K, V>(
   })
   // Also while the consumer closes, because it may have records to drain.
   void fetchLoop.until(begin)
+  await closeWhenStopped(deps, deadLetters)
+}
+
+/** The writers close after the consumer, because the records that it drains may need them. */
+async function closeWhenStopped<K, V>(
+  { fetchLoop, retries, close }: RunDeps<K, V>,
+  deadLetters: DeadLetterWriter | null,
+): Promise<void> {
   await fetchLoop.until(() => fetchLoop.isStopped)
   try {
-    await deps.close()
+    await close()
   } finally {
     await Promise.all([deadLetters?.close(), retries?.close()])
   }
