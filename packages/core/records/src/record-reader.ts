@@ -120,7 +120,10 @@ export class RecordReader {
     this.valueLength = this.lengthOrNull('value')
     this.valueAt = this.skipBytes(this.valueLength)
     this.headersAt = reader.at
-    this.walkHeaders(null)
+    if (reader.at < this.recordEnd && reader.bytes[reader.at] === 0) {
+      this.headerCount = 0
+      reader.at++
+    } else this.walkHeaders(null)
     if (reader.at !== this.recordEnd)
       throw invalid(`a record has a length of ${length} bytes, but its fields take ${reader.at - from}`)
     return true

@@ -18,6 +18,14 @@ export class VarintReader {
 
   /** A 32-bit zig-zag varint of at most five bytes. */
   varint(): number {
+    // Most numbers have one byte. This part is small enough to be inlined for every field of a record.
+    const first = this.at < this.end ? (this.bytes[this.at] as number) : 0x80
+    if (first >= 0x80) return this.longVarint()
+    this.at++
+    return (first >> 1) ^ ((first << 31) >> 31)
+  }
+
+  private longVarint(): number {
     let result = 0
     for (let shift = 0; ; shift += 7) {
       const byte = this.byte()

@@ -142,7 +142,7 @@ export class BatchReader {
     const section = name === 'none' ? undefined : inflateStored(name, recordsSection(batch, 0), MAX_INFLATED_BYTES)
     this.recordBytes = (section ?? batch).length
     const reader =
-      this.range.asBuffers === true
+      this.range.asBuffers === true || Buffer.isBuffer(section ?? batch)
         ? new BufferRecordReader(batch, section)
         : new RecordReader(batch, 0, section, { roundsTimes: true })
     while (reader.next()) {
@@ -162,7 +162,7 @@ export class BatchReader {
   }
 }
 
-/** Creates each view as a `Buffer`. Converting it later would double the main cost of reading a small record. */
+/** Creates each view as a `Buffer`, faster than `subarray` does. Views are the main cost of reading a small record. */
 class BufferRecordReader extends RecordReader {
   private readonly memory: ArrayBufferLike
   private readonly start: number
