@@ -10,7 +10,7 @@ import { findAuthorizationError, isAccessError } from '../security/authorization
 import { describeThrown } from '../thrown.ts'
 import { sleep } from '../world.ts'
 import type { ShareGroupConfig } from './group-config.ts'
-import type { Job } from './job.ts'
+import { type Job, JobContext } from './job.ts'
 import type { Acknowledgement, QueueOptions, QueueRunOptions } from './options.ts'
 
 export interface AttemptDeps<K, V> extends Pick<RunDeps<K, V>, 'cluster' | 'group' | 'decoder' | 'signal'> {
@@ -71,12 +71,7 @@ export class Attempts<K, V> {
     for (let denials = 0; ; denials++)
       try {
         this.retries?.checkOrigin(retried)
-        await this.handler(retried.record, job.record, {
-          attempt: retried.failures + 1,
-          get signal() {
-            return job.signal
-          },
-        })
+        await this.handler(retried.record, job.record, new JobContext(job, retried.failures + 1))
         counts.recordsHandled++
         if (denials > 0) this.warned.clear()
         return 'accept'

@@ -1,4 +1,5 @@
 import type { HandlerFailure } from '../group/handling/dead-letters.ts'
+import type { HandlerContext } from '../group/handling/options.ts'
 import type { ConsumedRecord, RecordHeader } from '../records/record.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import type { Acknowledgement } from './options.ts'
@@ -68,6 +69,29 @@ export class Job {
   lose(error: Error): void {
     this.loss = error
     if (this.outcome === null) this.losing?.abort(error)
+  }
+}
+
+/**
+ * The context of one attempt. `signal` is an own property, so that `{ ...context }` has it. All contexts share its
+ * getter, because V8 is slow to create an object with a new one.
+ */
+export class JobContext implements HandlerContext {
+  static readonly #SIGNAL: PropertyDescriptor = {
+    enumerable: true,
+    configurable: true,
+    get(this: JobContext): AbortSignal {
+      return this.#job.signal
+    },
+  }
+  readonly attempt: number
+  declare readonly signal: AbortSignal
+  readonly #job: Job
+
+  constructor(job: Job, attempt: number) {
+    this.attempt = attempt
+    this.#job = job
+    Object.defineProperty(this, 'signal', JobContext.#SIGNAL)
   }
 }
 
