@@ -30,53 +30,62 @@ export class FairQueue<T> {
   private readonly order: Member<T>[] = []
   /** The highest used time at which a call has started. */
   private servedMs = 0
+  /** The only member that may be out of order. It moves when the order is needed, not after each of its calls. */
+  private changed: Member<T> | null = null
+
+  get size(): number {
+    return this.order.length
+  }
 
   get members(): readonly Member<T>[] {
+    this.reorderExcept(null)
     return this.order
   }
 
   add(member: Member<T>): void {
     if (member.isQueued) return
+    this.reorderExcept(null)
     member.usedMs = Math.max(member.usedMs, this.servedMs - IDLE_CREDIT_MS)
     this.insert(member)
   }
 
   remove(member: Member<T>): void {
     const { order } = this
-    // A member is near the front when its call starts, and near the back when it ends.
     if (order[0] === member) order.shift()
-    else if (order.at(-1) === member) order.pop()
-    else order.splice(order.lastIndexOf(member), 1)
+    else order.splice(order.indexOf(member), 1)
     member.isQueued = false
   }
 
   start(member: Member<T>): void {
+    this.reorderExcept(member)
     member.running++
     this.servedMs = Math.max(this.servedMs, member.usedMs)
-    this.reorder(member)
   }
 
   /** A single stall counts only in part, or the member would wait as long again. */
   end(member: Member<T>, durationMs: number): void {
+    this.reorderExcept(member)
     member.running--
     if (this.order.length < 2) return
     const chargedMs = Math.min(durationMs, Math.max(MIN_STALL_MS, member.peakMs))
     const usedMs = Math.max(member.usedMs, this.servedMs - MAX_LEAD_MS) + chargedMs
     member.peakMs = Math.max(durationMs, PEAK_DECAY * member.peakMs)
     member.usedMs = Math.min(usedMs, this.servedMs + MAX_LEAD_MS)
-    this.reorder(member)
   }
 
   /** Counts a batch that took all records of its partition. After `perTurn` of them, the member gives up its credit. */
   countCompleteBatch(member: Member<T>, perTurn: number): void {
     if (++member.completeBatches < perTurn) return
+    this.reorderExcept(member)
     member.completeBatches = 0
     for (const { usedMs } of this.order) member.usedMs = Math.max(member.usedMs, usedMs)
-    this.reorder(member)
   }
 
-  private reorder(member: Member<T>): void {
-    if (!member.isQueued || this.order.length === 1) return
+  /** Restores the order of all members but `next`, whose figures the caller may then change. */
+  private reorderExcept(next: Member<T> | null): void {
+    const member = this.changed
+    this.changed = next
+    if (member === null || member === next || !member.isQueued || this.order.length === 1) return
     this.remove(member)
     this.insert(member)
   }

@@ -1,6 +1,12 @@
 import { getOrInsert } from '@millrace/base'
 import { FairQueue, Member } from './fair-queue.ts'
 
+/**
+ * Among many partitions, a change after each call costs more than a very quick handler, mostly in CPU cache misses. A
+ * turn then has several such calls, which still count against its partition.
+ */
+const LONG_TURN = { minPartitions: 16, maxCallMs: 0.05, calls: 32 }
+
 interface Source {
   readonly topic: string
   readonly queue: { readonly isEmpty: boolean }
@@ -22,6 +28,9 @@ export class Turns<Cursor extends Source> {
   private readonly topics = new FairQueue<FairQueue<Cursor>>()
   private readonly byName = new Map<string, Member<FairQueue<Cursor>>>()
   private readonly accounts = new WeakMap<object, Account<Cursor>>()
+  /** The partition whose turn continues with the next call. */
+  private continuing: Member<Cursor> | null = null
+  private callsInTurn = 0
 
   get cursors(): Cursor[] {
     return this.topics.members.flatMap((topic) => topic.value.members.map(({ value }) => value))
@@ -29,18 +38,17 @@ export class Turns<Cursor extends Source> {
 
   /** Whether several cursors have records, so that their time has to be measured. */
   get isContended(): boolean {
-    const { members } = this.topics
-    return members.length > 1 || (members[0]?.value.members.length ?? 0) > 1
+    return this.topics.size > 1 || (this.topics.members[0]?.value.size ?? 0) > 1
   }
 
   /** The part of `total` that is due to a cursor with records. */
   shareOf(cursor: Cursor, total: number): number {
-    return total / this.topics.members.length / this.accountOf(cursor).topic.value.members.length
+    return total / this.topics.size / this.accountOf(cursor).topic.value.size
   }
 
   /** Whether the topic of a cursor uses less than an equal part of `total`. */
   isTopicWithinShare(cursor: Cursor, total: number, used: (cursor: Cursor) => number): boolean {
-    let rest = total / this.topics.members.length
+    let rest = total / this.topics.size
     return this.accountOf(cursor).topic.value.members.every(({ value }) => (rest -= used(value)) > 0)
   }
 
@@ -53,6 +61,10 @@ export class Turns<Cursor extends Source> {
 
   /** Offers the cursors to `begin` in turn, and returns its first result that is not null. */
   next<T>(begin: (cursor: Cursor) => T | null): T | null {
+    const continued = this.continuing?.isQueued === true ? begin(this.continuing.value) : null
+    this.continuing = null
+    if (continued !== null) return continued
+    this.callsInTurn = 0
     const topics = this.topics.members
     for (let topicAt = 0; topicAt < topics.length;) {
       const topic = topics[topicAt] as Member<FairQueue<Cursor>>
@@ -85,8 +97,10 @@ export class Turns<Cursor extends Source> {
   end({ topic, partition }: Account<Cursor>, durationMs: number, isCompleteBatch = false): void {
     this.topics.end(topic, durationMs)
     topic.value.end(partition, durationMs)
+    const isQuick = durationMs < LONG_TURN.maxCallMs && topic.value.size >= LONG_TURN.minPartitions
+    this.continuing = isQuick && ++this.callsInTurn < LONG_TURN.calls ? partition : null
     if (!isCompleteBatch) return
-    this.topics.countCompleteBatch(topic, topic.value.members.length)
+    this.topics.countCompleteBatch(topic, topic.value.size)
     topic.value.countCompleteBatch(partition, 1)
   }
 
