@@ -109,19 +109,19 @@ export async function runHandler<K, V>(
   })
   // Also while the consumer closes, because it may have records to drain.
   void fetchLoop.until(begin)
-  await closeWhenStopped(deps, deadLetters)
+  await closeWhenStopped(deps, [deadLetters, retries])
 }
 
 /** The writers close after the consumer, because the records that it drains may need them. */
 async function closeWhenStopped<K, V>(
-  { fetchLoop, retries, close }: RunDeps<K, V>,
-  deadLetters: DeadLetterWriter | null,
+  { fetchLoop, close }: RunDeps<K, V>,
+  writers: readonly (DeadLetterWriter | DelayedRetries | null)[],
 ): Promise<void> {
   await fetchLoop.until(() => fetchLoop.isStopped)
   try {
     await close()
   } finally {
-    await Promise.all([deadLetters?.close(), retries?.close()])
+    await Promise.all(writers.map(async (writer) => writer?.close()))
   }
 }
 
