@@ -6,6 +6,8 @@ COPY package.json pnpm-lock.yaml pnpm-workspace.yaml tsconfig.base.json tsconfig
 COPY scripts scripts
 COPY proto proto
 COPY packages packages
+# The context has no repository. In a checkout, pass: --build-arg SOURCE_COMMIT=$(git rev-parse HEAD)
+ARG SOURCE_COMMIT
 # The build tools and pnpm's store are removed in the same step, so that the engine does not store them in a layer.
 RUN /opt/pnpm/node_modules/.bin/pnpm install --frozen-lockfile --ignore-scripts --filter millrace --reporter append-only \
  && node scripts/build.mjs \

@@ -6,6 +6,8 @@ COPY package.json pnpm-lock.yaml pnpm-workspace.yaml tsconfig.base.json tsconfig
 COPY scripts scripts
 COPY proto proto
 COPY packages packages
+# The context has no repository. In a checkout, pass: --build-arg SOURCE_COMMIT=$(git rev-parse HEAD)
+ARG SOURCE_COMMIT
 RUN /opt/pnpm/node_modules/.bin/pnpm install --frozen-lockfile --ignore-scripts --filter millrace --filter "@millrace/connect-*..." --reporter append-only \
  && node scripts/pack.ts /packages
 

@@ -2,6 +2,7 @@
 // which receive time, randomness and input/output as parameters do not use them directly, and the length and vocabulary of source files.
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join, relative, sep } from 'node:path'
+import { findStaleCopies } from './release/version-copies.ts'
 import { findRetiredNames } from './vocabulary.ts'
 import {
   exportedPackages,
@@ -191,17 +192,14 @@ function checkManifest(name: string, { directory, manifest }: Package, allowed: 
 /** The root's package.json describes the package `millrace`. It must have what the packages inside of it have. Packages that need large libraries are installed on their own: connectors, and S3 for streams. */
 function checkRoot(): void {
   const root = readManifest(ROOT)
-  const { version, engines, exports = {}, typesVersions, dependencies = {} } = root
+  const { engines, exports = {}, typesVersions, dependencies = {} } = root
   const check = (what: string, found: unknown, expected: unknown): void => {
     if (JSON.stringify(found) !== JSON.stringify(expected)) problems.push(`${what} must be ${JSON.stringify(expected)}`)
   }
   for (const [name, { directory, manifest }] of packages) {
     if (manifest.private === true) continue
     check(`${directory}/package.json: engines`, manifest.engines, engines)
-    // It is installed under the name kafkajs, and tracers attach only to versions 2.x of that.
-    if (name === 'kafkajs') continue
-    check(`${directory}/package.json: version`, manifest.version, version)
-    if (/^(connect|streams)-/.test(name)) continue
+    if (name === 'kafkajs' || /^(connect|streams)-/.test(name)) continue
     check(`package.json: "./${name}" in exports`, exports[`./${name}`], libraryExport(name))
     check(`package.json: "${name}" in typesVersions`, typesVersions?.['*'][name], libraryTypes(name))
   }
@@ -363,6 +361,8 @@ for (const [name, one] of packages) {
 checkEndToEnd()
 checkShop()
 checkRoot()
+for (const path of findStaleCopies(ROOT).keys())
+  problems.push(`${path}: the version differs from that in package.json. Correct it with: npm run version`)
 for (const directory of CYCLIC_DIRECTORIES)
   if (!cyclic.has(directory)) problems.push(`scripts/layers.ts: remove ${directory} from CYCLIC_DIRECTORIES`)
 

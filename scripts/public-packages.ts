@@ -12,6 +12,7 @@ import { BUNDLED_REQUIRE, lazyPackages, findLazyPackages, moduleUrl, readableImp
 import { Declarations } from './declarations.ts'
 import { KAFKAJS_MANIFEST, writeKafkajsLayout } from './kafkajs-layout.ts'
 import { launcher, nodeCheck } from './node-check.ts'
+import { commitStamp } from './release/commit-stamp.ts'
 import { bundledS3, S3_BUNDLE, writeS3Bundle } from './s3-bundle.ts'
 import {
   exportedPackages,
@@ -224,6 +225,7 @@ export class PackageBuilder {
       plugins: [
         lazyPackages(this.root),
         bundledS3(),
+        commitStamp(this.root),
         ...(isCommonJs ? [] : [moduleUrl(), readableImports()]),
         { name: 'workspace', resolveId },
       ],

@@ -43,6 +43,7 @@ const COMMANDS = {
   'bench:streams': ['test-e2e/src/bench/nexmark/main.ts'],
   'bench:tls': ['test-e2e/src/bench/tls/main.ts'],
   'pack:packages': ['scripts/pack.ts'],
+  version: ['scripts/release/version.ts'],
   format: ['node_modules/oxfmt/bin/oxfmt', '--write', '.'],
 }
 

@@ -1,4 +1,4 @@
-import { VERSION } from '@millrace/base'
+import { COMMIT, VERSION } from '@millrace/base'
 import type { Command, OutputConfiguration } from 'commander'
 import { commandProcess } from './command-process.ts'
 import { failWith } from './failure.ts'
@@ -46,7 +46,7 @@ export async function runCommandLine(argv: readonly string[]): Promise<void> {
 export function createProgram(): Command {
   const program = new Program('millrace')
     .description('Event streaming platform: an ordered, replicated log that implements the Kafka protocol.')
-    .version(VERSION)
+    .version(`${VERSION} (commit ${COMMIT})`)
     .exitOverride()
     .hook('preAction', (_, command) => expandPaths(command))
     .configureOutput(commanderOutput())

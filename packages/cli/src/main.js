@@ -17,6 +17,10 @@ const { heapFlags, preloadedBuiltins } = await import('./heap-flags.ts')
 for (const name of preloadedBuiltins(process.argv[2])) process.getBuiltinModule(name)
 for (const flag of heapFlags(process.argv[2])) setFlagsFromString(flag)
 
+// The build replaces this name with a string, so only a command line that runs from its sources looks for its commit.
+if (typeof MILLRACE_COMMIT === 'undefined')
+  globalThis.MILLRACE_COMMIT = (await import('./source-commit.js')).findSourceCommit()
+
 // A node starts its service process with this file, too, so that every kind of installation has it.
 if (process.argv[2] === '--service-process') (await import('./services/program.ts')).runServiceProcess()
 else await (await import('./command-line.ts')).runCommandLine(process.argv)

@@ -41,7 +41,11 @@ describe('the process', () => {
   })
 
   it('ends with 0 after its version, and with 2 for wrong arguments', async () => {
-    expect(await runProcess(['--version'])).toEqual({ code: 0, stdout: '0.1.0\n', stderr: '' })
+    expect(await runProcess(['--version'])).toEqual({
+      code: 0,
+      stdout: expect.stringMatching(/^\d\S+ \(commit [0-9a-f]{9}\)\n$/) as string,
+      stderr: '',
+    })
     expect(await runProcess(['nonsense'])).toMatchObject({
       code: 2,
       stdout: '',

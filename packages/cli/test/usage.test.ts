@@ -1,3 +1,4 @@
+import { VERSION } from '@millrace/base'
 import { describe, expect, it, vi } from 'vitest'
 import { withProgramName } from '../src/program-name.ts'
 import { run } from './command.ts'
@@ -9,7 +10,7 @@ describe('the command line', () => {
     for (const name of ['server', 'dev', 'topic', 'produce', 'consume', 'group', 'health'])
       expect(help.stdout).toMatch(new RegExp(`^  ${name} `, 'm'))
     const version = await run(['--version'])
-    expect(version).toMatchObject({ code: 0, stdout: '0.1.0\n', stderr: '' })
+    expect(version).toMatchObject({ code: 0, stdout: `${VERSION} (commit unknown)\n`, stderr: '' })
   })
 
   it('names each of its commands in messages as users of a checkout start it', async () => {

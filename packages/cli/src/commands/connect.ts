@@ -1,4 +1,4 @@
-import { MillraceError, parseProperties, type Property } from '@millrace/base'
+import { MillraceError, parseProperties, type Property, COMMIT, VERSION } from '@millrace/base'
 import { readWorkerConfig, resolveReferences, startWorker, type Worker } from '@millrace/connect'
 import { processLogger } from '@millrace/runtime/logger'
 import { onShutdownSignal } from '../signals.ts'
@@ -27,6 +27,7 @@ export async function connect(options: ConnectOptions): Promise<void> {
   const advice = `Put such settings in ${options.config}.`
   const exposed = exposedSecrets('--override', flags, () => advice)
   if (exposed !== null) log.warn({}, exposed)
+  log.info({ version: VERSION, commit: COMMIT }, 'worker starting')
   let isStopping = false
   const starting = startWorker({
     config,

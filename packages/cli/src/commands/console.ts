@@ -1,4 +1,4 @@
-import { isLoopback, type Logger } from '@millrace/base'
+import { isLoopback, type Logger, COMMIT, VERSION } from '@millrace/base'
 import type { Client, ConnectionOptions } from '@millrace/client'
 import type { Console, ConsoleAuth } from '@millrace/console'
 import { processLogger } from '@millrace/runtime/logger'
@@ -58,7 +58,10 @@ export async function serveConsole(options: ServeConsoleOptions): Promise<void> 
     running = await openConsole(deps).catch((error: unknown) => {
       throw withListenerOption(error)
     })
-    log.info({ url: running.url, bootstrap: String(connection.bootstrap) }, 'console ready')
+    log.info(
+      { url: running.url, bootstrap: String(connection.bootstrap), version: VERSION, commit: COMMIT },
+      'console ready',
+    )
     warnOfExposure(authenticator, { log, isSecure: serve !== null || isLoopback(at.host) })
     log.info({ cluster: await waitForClusterId(client, log) }, 'connected to the cluster')
     await new Promise(() => undefined)

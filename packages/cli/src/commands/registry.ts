@@ -1,4 +1,4 @@
-import { type Address, type Logger, MillraceError, VERSION } from '@millrace/base'
+import { type Address, type Logger, MillraceError, VERSION, COMMIT } from '@millrace/base'
 import { type AuthorizationError, type Client, type ConnectionOptions, isAccessError } from '@millrace/client'
 import { processLogger } from '@millrace/runtime/logger'
 import {
@@ -42,7 +42,7 @@ export async function registry(options: RegistryOptions): Promise<void> {
     end(running)
   })
   const run = async (client: Client, connection: ConnectionOptions): Promise<void> => {
-    log.info({ bootstrap: String(connection.bootstrap) }, 'schema registry starting')
+    log.info({ bootstrap: String(connection.bootstrap), version: VERSION, commit: COMMIT }, 'schema registry starting')
     running = await start(client, { ...options, ...at, log, connection, settings, serve })
     await new Promise(() => undefined)
   }

@@ -1,4 +1,4 @@
-import { errorMessage, MillraceError, scheduleTargetProblem, topicNameProblem } from '@millrace/base'
+import { errorMessage, MillraceError, scheduleTargetProblem, topicNameProblem, COMMIT, VERSION } from '@millrace/base'
 import type { Acl, Client } from '@millrace/client'
 import { listAcls } from '@millrace/http-auth'
 import { processLogger } from '@millrace/runtime/logger'
@@ -23,7 +23,7 @@ export async function runScheduler(patterns: readonly string[], options: Cluster
   const run = async (client: Client): Promise<void> => {
     const cluster = await Promise.race([stopped, waitForClusterId(client, log)])
     if (cluster === null) return
-    log.info({ cluster, topics: patterns.join() }, 'scheduler starting')
+    log.info({ cluster, topics: patterns.join(), version: VERSION, commit: COMMIT }, 'scheduler starting')
     const deps = { client, clock: PROCESS_CLOCK, log, readAcls: () => readAcls(client) }
     const scheduler = new StandaloneScheduler(deps, patterns)
     void stopped.then(() => scheduler.stop())

@@ -1,4 +1,4 @@
-import { formatAddress, type Logger, type MemoryUsers } from '@millrace/base'
+import { formatAddress, type Logger, type MemoryUsers, COMMIT, VERSION } from '@millrace/base'
 import { lockDirectory, productionWorld } from '@millrace/runtime'
 import { type Node, type NodeConfig, startNode } from '@millrace/server'
 import { removeNodeFiles } from '../dev/node-files.ts'
@@ -29,6 +29,7 @@ export async function server(options: ServerOptions): Promise<void> {
   if (config === null) throw invalidSettings(read, options.config)
   const world = productionWorld({ logger: { pretty: options.pretty === true }, node: config.nodeId })
   const log = world.log.child({ node: config.nodeId })
+  log.info({ version: VERSION, commit: COMMIT }, 'node starting')
   if (withoutEffect.length > 0)
     log.warn({ keys: withoutEffect }, 'some settings of Kafka have no effect in Millrace and are ignored')
   if (ignoredVariables.length > 0)

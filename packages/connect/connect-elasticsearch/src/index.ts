@@ -1,3 +1,4 @@
+import { VERSION } from '@millrace/base'
 import type { SinkConnector } from '@millrace/connect'
 import { CONFIG } from './config.ts'
 import { RecordWriter } from './record-writer.ts'
@@ -14,7 +15,7 @@ export const elasticsearchSink: SinkConnector<typeof CONFIG> = {
     'io.confluent.connect.elasticsearch.ElasticsearchSinkConnector',
     'io.aiven.connect.elasticsearch.ElasticsearchSinkConnector',
   ],
-  version: '0.1.0',
+  version: VERSION,
   config: CONFIG,
   validate: (config, { signal }) => validateConfig(config, signal),
   createTask() {

@@ -1,6 +1,6 @@
+import { VERSION } from '@millrace/base'
 import { eventProblems, hasEventKey, compilePattern } from '@millrace/cdc'
 import type { ConfigProblem, SourceConnector } from '@millrace/connect'
-import { VERSION } from './changes/source-info.ts'
 import { CONFIG, type PostgresConfig } from './config.ts'
 import { parsePosition } from './replication/position.ts'
 import { closeClient, connect } from './server/connection.ts'

@@ -1,2 +1,16 @@
-/** The version of Millrace, as in `package.json`. */
-export const VERSION = '0.1.0'
+import { gauge, type Exposition } from './text/exposition.ts'
+
+/** The build replaces this name with a string. A command line that runs from its sources defines it at its start. */
+declare const MILLRACE_COMMIT: string | undefined
+
+/** The version of Millrace. `npm version` copies it from the root's `package.json`. */
+export const VERSION: string = '0.2.0'
+
+/** The abbreviated commit of this code. It is "unknown" where tests and the simulator import the sources. */
+export const COMMIT: string = typeof MILLRACE_COMMIT === 'string' ? MILLRACE_COMMIT : 'unknown'
+
+/** Adds the metric that tells which version a process runs. */
+export function addBuildInfo(into: Exposition): void {
+  const help = 'Always 1. The labels have the version and the commit of Millrace.'
+  into.add(gauge('millrace_build_info', ['version', 'commit'], help), [VERSION, COMMIT], 1)
+}

@@ -1,3 +1,4 @@
+import { VERSION } from '@millrace/base'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { SinkConnector, SinkContext, SinkOffset, SinkRecord, SinkTask, TopicPartition } from '@millrace/connect'
 import { parseAddress, authenticationProblems } from '../connection-config.ts'
@@ -24,7 +25,7 @@ export const jdbcSink: SinkConnector<typeof SINK_KEYS> = {
     'JdbcSinkConnector',
     'io.debezium.connector.jdbc.JdbcSinkConnector',
   ],
-  version: '0.1.0',
+  version: VERSION,
   config: SINK_KEYS,
   async validate(config, { properties }) {
     const problems = sinkProblems(config, properties)

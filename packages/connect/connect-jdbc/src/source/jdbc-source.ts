@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { MillraceError } from '@millrace/base'
+import { MillraceError, VERSION } from '@millrace/base'
 import type { SourceConnector, SourceContext, SourcePosition, SourceRecord, SourceTask } from '@millrace/connect'
 import { parseAddress, authenticationProblems } from '../connection-config.ts'
 import type { Selection } from '../database/database.ts'
@@ -17,7 +17,7 @@ export const jdbcSource: SourceConnector<typeof SOURCE_KEYS> = {
   kind: 'source',
   name: 'jdbc-source',
   aliases: ['io.confluent.connect.jdbc.JdbcSourceConnector', 'JdbcSourceConnector'],
-  version: '0.1.0',
+  version: VERSION,
   config: SOURCE_KEYS,
   async validate(config, { properties }) {
     const problems = sourceProblems(config, properties)

@@ -1,8 +1,7 @@
+import { VERSION } from '@millrace/base'
 import { type Row, sourceSchema } from '@millrace/cdc'
 import { type Field, OPTIONAL_STRING, type Schema, STRING } from '@millrace/connect'
 import type { Path } from '../statements/alter-table.ts'
-
-export const VERSION = '0.1.0'
 
 const INT64: Schema = Object.freeze({ type: 'int64' })
 

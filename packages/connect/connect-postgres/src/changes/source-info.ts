@@ -1,7 +1,6 @@
+import { VERSION } from '@millrace/base'
 import { type Row, sourceSchema } from '@millrace/cdc'
 import { OPTIONAL_STRING, type Schema, STRING } from '@millrace/connect'
-
-export const VERSION = '0.1.0'
 
 const OPTIONAL_INT64: Schema = Object.freeze({ type: 'int64', optional: true })
 

@@ -1,3 +1,4 @@
+import { VERSION } from '@millrace/base'
 import type { S3Client } from '@aws-sdk/client-s3'
 import {
   COPIED_FROM,
@@ -39,7 +40,7 @@ export const s3Sink: SinkConnector<typeof SINK_CONFIG> = {
   kind: 'sink',
   name: 's3-sink',
   aliases: ['S3SinkConnector', 'S3Sink', 'io.confluent.connect.s3.S3SinkConnector'],
-  version: '0.1.0',
+  version: VERSION,
   config: SINK_CONFIG,
   async validate(config, { signal }) {
     const problems = sinkProblems(config)

@@ -1,3 +1,4 @@
+import { VERSION } from '@millrace/base'
 import { isDeepStrictEqual } from 'node:util'
 import type { S3Client } from '@aws-sdk/client-s3'
 import {
@@ -28,7 +29,7 @@ export const s3Source: SourceConnector<typeof SOURCE_CONFIG> = {
   kind: 'source',
   name: 's3-source',
   aliases: ['S3SourceConnector', 'S3Source', 'io.confluent.connect.s3.source.S3SourceConnector'],
-  version: '0.1.0',
+  version: VERSION,
   config: SOURCE_CONFIG,
   async validate(config, { signal }) {
     const problems = sourceProblems(config)

@@ -1,3 +1,4 @@
+import { VERSION } from '@millrace/base'
 import { type FileHandle, open } from 'node:fs/promises'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import type { SinkConnector, SinkContext, SinkTask } from '../connector.ts'
@@ -17,7 +18,7 @@ export const fileSink: SinkConnector<typeof CONFIG> = {
   kind: 'sink',
   name: 'file-sink',
   aliases: ['FileStreamSink', 'FileStreamSinkConnector', 'org.apache.kafka.connect.file.FileStreamSinkConnector'],
-  version: '0.1.0',
+  version: VERSION,
   config: CONFIG,
   createTask: () => new FileSinkTask(),
 }

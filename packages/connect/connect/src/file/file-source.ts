@@ -1,3 +1,4 @@
+import { VERSION } from '@millrace/base'
 import { type FileHandle, open, stat } from 'node:fs/promises'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import type { SourceConnector, SourceContext, SourceTask } from '../connector.ts'
@@ -31,7 +32,7 @@ export const fileSource: SourceConnector<typeof CONFIG> = {
   kind: 'source',
   name: 'file-source',
   aliases: ['FileStreamSource', 'FileStreamSourceConnector', 'org.apache.kafka.connect.file.FileStreamSourceConnector'],
-  version: '0.1.0',
+  version: VERSION,
   config: CONFIG,
   exactlyOnce: () => true,
   checkPosition({ sourcePartition: { filename }, sourceOffset: { position } }) {

@@ -1,3 +1,4 @@
+import { VERSION } from '@millrace/base'
 import type { ConfigKeys } from '../config.ts'
 import { CONVERTER_CLASSES, findConverter } from '../converters/converters.ts'
 import { SINK_KEYS, SOURCE_KEYS } from '../settings/common-keys.ts'
@@ -10,7 +11,6 @@ import type { RouteDeps } from './route-deps.ts'
 import { withSecrets } from './redacted-config.ts'
 import { toKeyDefinition, unknownClass, validateConfig, withoutClass } from './validation.ts'
 
-const VERSION = '0.1.0'
 const HEADER_CONVERTER = 'org.apache.kafka.connect.storage.SimpleHeaderConverter'
 
 /** The available connectors, converters, transformations and predicates, and their settings. */

@@ -1,4 +1,4 @@
-import { Exposition, type MetricSample } from '@millrace/base'
+import { Exposition, type MetricSample, addBuildInfo, COMMIT, VERSION } from '@millrace/base'
 import type { RouteDeps } from './route-deps.ts'
 import type { RestWorker } from './rest-worker.ts'
 
@@ -9,7 +9,7 @@ const API_VERSION = '4.3.1'
 export function addWorkerRoutes({ server, worker }: RouteDeps): void {
   server.get('/', async () => {
     const { clusterId } = await worker.client.admin.describeCluster()
-    return { version: API_VERSION, commit: 'millrace-0.1.0', kafka_cluster_id: clusterId }
+    return { version: API_VERSION, commit: `millrace-${VERSION}+${COMMIT}`, kafka_cluster_id: clusterId }
   })
   server.get('/health', async () => ({
     status: 'healthy',
@@ -57,5 +57,6 @@ function workerMetrics({ assignments, budget }: RestWorker): string {
     Array.from(runner.gauges, ([name, value]) => [{ connector, task, name }, value] as const),
   )
   metrics.addAll('millrace_connect_task_gauge', 'Connector-specific gauges.', own)
+  addBuildInfo(metrics)
   return [...metrics.texts()].join('')
 }

@@ -7,6 +7,7 @@ import {
   type ListenerCertificate,
   OFFSETS_TOPIC,
   type MetricFamily,
+  addBuildInfo,
 } from '@millrace/base'
 import { type Broker, findHttpEndpoint } from '@millrace/broker'
 import type { Controller } from '@millrace/controller'
@@ -88,6 +89,7 @@ async function collectMetrics({ broker, controller, kafka, services, certificate
   if (controller !== null) addControllerMetrics(into, controller)
   services.metrics(into)
   for (const { listener, endMs } of certificates()) into.add(CERTIFICATE_END, [listener], endMs / 1000)
+  addBuildInfo(into)
   return into.texts()
 }
 

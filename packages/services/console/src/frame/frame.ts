@@ -1,4 +1,4 @@
-import { html, type Markup, timeText, VERSION } from '@millrace/base'
+import { COMMIT, html, type Markup, timeText, VERSION } from '@millrace/base'
 import type { ClusterSnapshot, ClusterView } from '@millrace/diagnostics'
 import type { MenuItem, PageView } from '../pages/page.ts'
 import { fixText } from '../pages/overview/finding-line.ts'
@@ -32,7 +32,7 @@ export function frame({ view, menuItem, clusterName, snapshot, problem, user, no
   const body = html`<header class="side">
       <a class="skip" href="#main">Skip to content</a>
       <div>
-        <a class="cluster" href="/">${name} <small>Millrace ${VERSION}</small></a>
+        <a class="cluster" href="/">${name} <small>Millrace ${VERSION} (${COMMIT})</small></a>
         <button class="menu" popovertarget="nav">Menu</button>
         ${menu(menuItem, snapshot)}
         ${user !== null && html`<form class="user" method="post" action="/logout">${user} <button class="link">Log out</button></form>`}

@@ -1,3 +1,4 @@
+import { COMMIT } from '@millrace/base'
 import type { FastifyInstance } from 'fastify'
 import { listContexts, deleteContext } from '../subjects/deletion.ts'
 import { plainContext } from '../subjects/names.ts'
@@ -27,7 +28,7 @@ export function addServerRoutes(server: FastifyInstance, requests: Requests, inf
     const clusters = { 'kafka-cluster': info.clusterId, 'schema-registry-cluster': 'schema-registry' }
     return { id: '', scope: { path: [], clusters } }
   })
-  server.get('/v1/metadata/version', async () => ({ version: info.version, commitId: '' }))
+  server.get('/v1/metadata/version', async () => ({ version: info.version, commitId: COMMIT }))
   server.get('/v1/metadata/deployment', async () => ({ attributes: [] }))
   server.get('/readyz', async (_, reply) => {
     const { broken } = requests.state

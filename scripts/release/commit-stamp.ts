@@ -1,0 +1,21 @@
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import type { Plugin } from 'rolldown'
+
+/** Writes the commit into the bundled code, which exports it as `COMMIT`. */
+export function commitStamp(root: string): Plugin {
+  return {
+    name: 'commit-stamp',
+    async options(options) {
+      const define = { ...options.transform?.define, MILLRACE_COMMIT: JSON.stringify(await findCommit(root)) }
+      return { ...options, transform: { ...options.transform, define } }
+    },
+  }
+}
+
+/** The variable SOURCE_COMMIT is for sources that do not know their commit, such as the context of an image. */
+async function findCommit(root: string): Promise<string> {
+  const finder = pathToFileURL(join(root, 'packages/cli/src/source-commit.js')).href
+  const commit = ((await import(finder)) as { findSourceCommit(): string }).findSourceCommit()
+  return commit === 'unknown' ? process.env['SOURCE_COMMIT']?.slice(0, 9) || commit : commit
+}

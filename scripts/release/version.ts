@@ -1,0 +1,12 @@
+// `npm version` runs this program after it has changed the root's package.json, and before it commits.
+import { execFileSync } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { ROOT } from '../workspace.ts'
+import { findStaleCopies } from './version-copies.ts'
+
+for (const [path, text] of findStaleCopies(ROOT)) {
+  writeFileSync(join(ROOT, path), text)
+  execFileSync('git', ['add', path], { cwd: ROOT })
+  process.stdout.write(`Updated the version in ${path}\n`)
+}
