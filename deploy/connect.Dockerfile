@@ -1,8 +1,9 @@
 # The CLI with all connectors. The standard image (Dockerfile) has no connectors and is smaller.
 FROM node:24-bookworm-slim AS build
 WORKDIR /src
-RUN npm install --prefix /opt/pnpm --ignore-scripts --no-audit --no-fund pnpm@11.28.11
-COPY package.json pnpm-lock.yaml pnpm-workspace.yaml tsconfig.base.json tsconfig.build.json README.md LICENSE ./
+COPY package.json ./
+RUN npm install --prefix /opt/pnpm --ignore-scripts --no-audit --no-fund "$(node -p "require('./package.json').packageManager")"
+COPY pnpm-lock.yaml pnpm-workspace.yaml tsconfig.base.json tsconfig.build.json README.md LICENSE ./
 COPY scripts scripts
 COPY proto proto
 COPY packages packages

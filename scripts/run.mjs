@@ -1,58 +1,43 @@
-// Runs one of the project's commands with the required versions of Node and pnpm. The machine needs only Node 20 or newer and npm.
-// Has no dependencies, because it runs before anything is installed.
-import { spawn } from 'node:child_process'
+// `node scripts/run.mjs FILE ARGS` is `node FILE ARGS` on a machine that may have only Node 20 and npm. It first
+// installs what is missing: a Node that runs the sources, pnpm, and the dependencies. So it has no dependencies itself.
+// `node scripts/run.mjs pnpm ARGS` runs the project's version of pnpm.
+import { spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { constants, homedir } from 'node:os'
 import { dirname, join, delimiter } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { isatty } from 'node:tty'
 import { fileURLToPath } from 'node:url'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const tools = join(root, '.tools')
 const isWindows = process.platform === 'win32'
-const PNPM = '11.28.11'
+const PNPM = /@([^+]+)/.exec(readManifest(root).packageManager)[1]
+/** The sources have `using` declarations, which older versions of Node run only after the build. */
 const NODE_MAJOR = 24
+const LOCK_TIMEOUT_MS = 30 * 60_000
+/** This file has the hash of the lockfile whose installation was completed. */
+const stamp = join(tools, 'installed')
 /** Where `npm run setup` installs what some tests need. */
 const testCache = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'millrace-tests')
-const E2E_SUITES = ['processes', 'connectors', 'containers']
 
-const COMMANDS = {
-  start: ['packages/cli/src/main.js', 'dev'],
-  millrace: ['packages/cli/src/main.js'],
-  test: ['scripts/tests/main.ts'],
-  check: ['scripts/tests/main.ts'],
-  lint: ['scripts/tests/main.ts', '--type-aware'],
-  setup: ['scripts/setup/main.ts'],
-  shop: ['examples/shop/src/start.ts'],
-  'example:revenue': ['packages/sdk/streams/test/example/revenue.ts'],
-  'example:word-count': ['packages/sdk/streams/test/example/word-count.ts'],
-  'example:fraud': ['packages/sdk/streams/test/example/fraud.ts'],
-  e2e: ['test-e2e/src/main.ts'],
-  conformance: ['test-e2e/conformance/main.ts'],
-  sim: ['packages/verify/sim/src/cli.ts'],
-  'sim:ci': ['scripts/tests/seeds.ts'],
-  'sim:planted': ['packages/verify/sim/src/planted/cli.ts'],
-  'chaos:planted': ['test-e2e/src/faults/chaos-planted/main.ts'],
-  hunt: ['scripts/tests/hunt.ts'],
-  mutation: ['scripts/mutation/main.ts'],
-  bench: ['packages/sdk/client/bench/sdk.ts'],
-  'bench:connect': ['test-e2e/src/compat/debezium/bench.ts'],
-  'bench:versus': ['test-e2e/src/bench/versus/main.ts'],
-  'bench:partitions': ['test-e2e/src/bench/partitions/main.ts'],
-  'bench:streams': ['test-e2e/src/bench/nexmark/main.ts'],
-  'bench:tls': ['test-e2e/src/bench/tls/main.ts'],
-  'pack:packages': ['scripts/pack.ts'],
-  version: ['scripts/release/version.ts'],
-  format: ['node_modules/oxfmt/bin/oxfmt', '--write', '.'],
+function readManifest(directory) {
+  try {
+    return JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8'))
+  } catch (error) {
+    // npm may not have written a manifest in .tools yet, or only a part of it.
+    if (directory === root) throw error
+    return {}
+  }
 }
 
 function say(text) {
   if (!process.env.MILLRACE_QUIET) process.stderr.write(`${text}\n`)
 }
 
-/** Runs a program until it exits, and prints the elapsed time in growing intervals. Resolves with true if it succeeded. */
-function finished(what, file, args, options) {
+/** Runs a command, and prints the elapsed time in growing intervals. Resolves with true if it succeeded. */
+function finished(what, [file, ...args], options) {
   say(`millrace: ${what}`)
   const since = Date.now()
   let repeat
@@ -82,11 +67,22 @@ function fail(text) {
   process.exit(1)
 }
 
-/** The path of Node 24: the running one if it has this version, otherwise the one in .tools. */
+/** On Windows, npm and pnpm are batch files, which only the command interpreter runs. */
+function onPath(program) {
+  return isWindows ? [process.env.comspec ?? 'cmd.exe', '/d', '/c', program] : [program]
+}
+
+/** Returns the directory of a package in .tools. npm lists it in the manifest only when the download is complete. */
+function findTool(name) {
+  const directory = join(tools, 'node_modules', name)
+  return readManifest(tools).dependencies?.[name] !== undefined && existsSync(directory) ? directory : null
+}
+
+/** Returns the path of the running Node if it is new enough, and otherwise that of the one in .tools, or null. */
 function findNode() {
-  if (Number(process.versions.node.split('.')[0]) === NODE_MAJOR) return process.execPath
-  const own = join(tools, 'node_modules', nodePackage().name, 'bin', nodePackage().binary)
-  return existsSync(own) ? own : null
+  if (parseInt(process.versions.node) >= NODE_MAJOR) return process.execPath
+  const directory = findTool(nodePackage().name)
+  return directory && join(directory, 'bin', nodePackage().binary)
 }
 
 /** The names are those that the package `node` installs. Only the one for Apple's processors has "bin" in it. */
@@ -97,57 +93,89 @@ function nodePackage() {
   return { name: `${prefix}-${platform}-${arch}`, binary: 'node' }
 }
 
-function pnpmEntry() {
-  const folder = join(tools, 'node_modules', 'pnpm')
-  if (!existsSync(join(folder, 'package.json'))) return null
-  const manifest = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
-  if (manifest.version !== PNPM) return null
-  const bin = typeof manifest.bin === 'string' ? manifest.bin : manifest.bin.pnpm
-  return join(folder, bin)
+/** Returns the command that runs the project's version of pnpm, from .tools or from the PATH, or null. */
+function findPnpm(node) {
+  const directory = findTool('pnpm')
+  const { version, bin } = directory === null ? {} : readManifest(directory)
+  if (version === PNPM) return [node, join(directory, bin.pnpm)]
+  const [file, ...args] = onPath('pnpm')
+  const options = { cwd: root, env: environment(node), encoding: 'utf8', timeout: 120_000 }
+  return spawnSync(file, [...args, '--version'], options).stdout?.trim() === PNPM ? [file, ...args] : null
 }
 
-async function installTools() {
-  const missing = []
-  if (findNode() === null) missing.push(`${nodePackage().name}@${NODE_MAJOR}`)
-  if (pnpmEntry() === null) missing.push(`pnpm@${PNPM}`)
-  if (missing.length === 0) return
-  mkdirSync(tools, { recursive: true })
-  // On Windows npm is a batch file, which only a shell runs. The shell would split a path at its spaces, so the directory is relative.
-  const args = [
-    'install',
-    '--prefix',
-    '.tools',
-    '--ignore-scripts',
-    '--no-audit',
-    '--no-fund',
-    '--loglevel',
-    'error',
-    ...missing,
-  ]
-  const [npm, ...rest] = isWindows ? [`npm.cmd ${args.join(' ')}`] : ['npm', ...args]
-  const done = await finished(`downloading ${missing.join(' and ')} into .tools/ (once)`, npm, rest, {
-    stdio: ['ignore', 2, 2],
-    shell: isWindows,
-  })
-  if (!done)
+async function download(tool) {
+  const flags = ['--prefix', '.tools', '--save', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel', 'error']
+  const command = [...onPath('npm'), 'install', ...flags, tool]
+  if (!(await finished(`downloading ${tool} into .tools/ (once)`, command, { stdio: ['ignore', 2, 2] })))
     fail(
-      'millrace: npm could not install the tools. Check that this machine can reach the npm registry, then run the command again.',
+      `millrace: npm could not install ${tool}. Check that this machine can reach the npm registry, then run the command again.`,
     )
 }
 
-async function installWhenChanged(node) {
-  const lockfile = join(root, 'pnpm-lock.yaml')
-  const stamp = join(tools, 'installed')
-  const hash = createHash('sha256').update(readFileSync(lockfile)).update(process.platform).digest('hex')
-  if (existsSync(join(root, 'node_modules')) && existsSync(stamp) && readFileSync(stamp, 'utf8') === hash) return
-  const install = [pnpmEntry(), 'install', '--frozen-lockfile', '--reporter', 'append-only']
-  const done = await finished('installing the dependencies of the lockfile', node, install, {
+function hashLockfile() {
+  const lockfile = readFileSync(join(root, 'pnpm-lock.yaml'))
+  return createHash('sha256').update(lockfile).update(process.platform).digest('hex')
+}
+
+function hasDependencies() {
+  return existsSync(join(root, 'node_modules')) && existsSync(stamp) && readFileSync(stamp, 'utf8') === hashLockfile()
+}
+
+async function installDependencies(node, pnpm) {
+  const hash = hashLockfile()
+  rmSync(stamp, { force: true })
+  const command = [...pnpm, 'install', '--frozen-lockfile', '--reporter', 'append-only']
+  const done = await finished('installing the dependencies of the lockfile', command, {
     env: environment(node),
     stdio: ['ignore', process.env.MILLRACE_QUIET ? 'ignore' : 2, 2],
   })
   if (!done) fail('millrace: the dependencies could not be installed. See the lines above for the cause.')
-  mkdirSync(tools, { recursive: true })
   writeFileSync(stamp, hash)
+}
+
+function isRunning(pid) {
+  try {
+    return process.kill(pid, 0)
+  } catch (error) {
+    return error.code === 'EPERM'
+  }
+}
+
+/**
+ * Waits until no other process installs anything, and returns the function that releases the lock. A process writes a
+ * file with its ID as the name, and has the lock if it then sees no file of another running process. So the file of a
+ * process that was killed blocks nobody.
+ */
+async function lock() {
+  const directory = join(tools, 'locks')
+  const own = join(directory, String(process.pid))
+  const release = () => rmSync(own, { force: true })
+  const deadline = Date.now() + LOCK_TIMEOUT_MS
+  mkdirSync(directory, { recursive: true })
+  for (let attempt = 0; ; attempt++) {
+    writeFileSync(own, '')
+    const others = readdirSync(directory).filter((name) => Number(name) !== process.pid)
+    const holder = others.map(Number).find(isRunning)
+    if (holder === undefined) {
+      for (const name of others) rmSync(join(directory, name), { force: true })
+      return release
+    }
+    release()
+    const what = `process ${holder} to finish its installation. If it is another program, delete ${directory}.`
+    if (Date.now() > deadline) fail(`millrace: gave up waiting for ${what}`)
+    if (attempt === 1) say(`millrace: waiting for ${what}`)
+    await sleep(100 + 400 * Math.random())
+  }
+}
+
+/** Returns the result of `find`. If there is none, it calls `install` first, unless another process gets ahead. */
+async function provide(find, install) {
+  const found = find()
+  if (found) return found
+  const release = await lock()
+  if (!find()) await install()
+  release()
+  return find() || fail('millrace: the installation is incomplete. Delete .tools/ and run the command again.')
 }
 
 function environment(node) {
@@ -161,43 +189,34 @@ function environment(node) {
   return env
 }
 
-/** `e2e NAME` runs the program in the directory with this name, or a suite of tests. Without a known name it lists them. */
-function commandOf(name, args) {
-  if (name === 'e2e') {
-    const [what, ...options] = args
-    const program = readdirSync(join(root, 'test-e2e/src'))
-      .map((group) => `test-e2e/src/${group}/${what}/main.ts`)
-      .find((path) => existsSync(join(root, path)))
-    if (E2E_SUITES.includes(what)) return ['node_modules/vitest/vitest.mjs', 'run', '--project', what, ...options]
-    if (program !== undefined) return [program, ...options]
-  }
-  if (name === 'start' && !args.some((arg) => /^(-n|--nodes(=|$))/.test(arg)))
-    return [...COMMANDS.start, '-n', '3', ...args]
-  return Object.hasOwn(COMMANDS, name) ? [...COMMANDS[name], ...args] : undefined
-}
-
-function runCommand(node, name, args) {
-  const command = commandOf(name, args)
-  if (command === undefined)
-    fail(`millrace: unknown command "${name}". Use one of: ${Object.keys(COMMANDS).join(', ')}.`)
-  const [script, ...options] = command
-  const child = spawn(node, [join(root, script), ...options], { stdio: 'inherit', env: environment(node) })
-  // A terminal sends Ctrl-C to the child too. Any other SIGINT reaches only this process. On Windows all signals come from the console, which
-  // sends them to the child too, and `kill` would end it without a clean stop.
+function run(node, [file, ...args]) {
+  const child = spawn(file, args, { stdio: 'inherit', env: environment(node) })
+  // A terminal sends Ctrl-C to the child too. Any other SIGINT reaches only this process. On Windows all signals come
+  // from the console, which sends them to the child too, and `kill` would end it without a clean stop.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK'])
     process.on(signal, () => isWindows || (signal === 'SIGINT' && isatty(0)) || child.kill(signal))
-  // npm sends signals only to its shell, which exits without forwarding them. Stop the child when the shell has exited.
+  // npm sends signals only to its shell, which exits without forwarding them. The child must then stop, too.
   const parent = process.ppid
   if (process.env.npm_lifecycle_event !== undefined)
     setInterval(() => process.ppid === parent || child.kill('SIGTERM'), 500).unref()
   child.on('exit', (code, signal) => process.exit(code ?? 128 + constants.signals[signal]))
 }
 
-const [name = 'start', ...args] = process.argv.slice(2)
-if (Number(process.versions.node.split('.')[0]) < 20)
+const [program, ...args] = process.argv.slice(2)
+if (program === undefined) fail('Usage: node scripts/run.mjs FILE [ARGS]. "npm run" lists the scripts of the project.')
+if (parseInt(process.versions.node) < 20)
   fail(`millrace: Node 20 or newer is required, but this is ${process.versions.node}.`)
-await installTools()
-const node =
-  findNode() ?? fail('millrace: Node 24 is missing in .tools/. Delete that folder and run the command again.')
-await installWhenChanged(node)
-runCommand(node, name, args)
+const node = await provide(findNode, () => download(`${nodePackage().name}@${NODE_MAJOR}`))
+const providePnpm = () =>
+  provide(
+    () => findPnpm(node),
+    () => download(`pnpm@${PNPM}`),
+  )
+if (program === 'pnpm') run(node, [...(await providePnpm()), ...args])
+else {
+  if (!hasDependencies()) {
+    const pnpm = await providePnpm()
+    await provide(hasDependencies, () => installDependencies(node, pnpm))
+  }
+  run(node, [node, program, ...args])
+}

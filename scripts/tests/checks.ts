@@ -62,6 +62,9 @@ export const TYPE_AWARE_CHECKS: readonly Check[] = [
   { name: 'type-aware lint', commands: [[...OXLINT, '--type-aware']] },
 ]
 
+/** `npm run typecheck` checks all files, tests included. */
+export const ALL_TYPES: Check = { name: 'types', commands: ['tsconfig.json', ...OWN_PROJECTS].map(tsc) }
+
 /** Runs every command of a check, also after one has failed. */
 export async function runCheck({ name, commands }: Check): Promise<CheckResult> {
   const started = performance.now()

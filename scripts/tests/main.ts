@@ -4,7 +4,15 @@ import { join, relative, resolve } from 'node:path'
 import { SUITES } from '../../vitest.config.ts'
 import { ROOT, workspacePackages } from '../workspace.ts'
 import { parseOptions, positive, refuse } from './options.ts'
-import { type Check, type CheckResult, QUICK_CHECKS, runCheck, SIMULATION, TYPE_AWARE_CHECKS } from './checks.ts'
+import {
+  ALL_TYPES,
+  type Check,
+  type CheckResult,
+  QUICK_CHECKS,
+  runCheck,
+  SIMULATION,
+  TYPE_AWARE_CHECKS,
+} from './checks.ts'
 import { StatusLine } from './status-line.ts'
 import { type FileResult, runSuites, type SuitesResult } from './suites.ts'
 
@@ -14,6 +22,7 @@ const SLOWEST_FILES = 10
 
 const USAGE = `npm test                     types, lint, format, layers, docs, the fast tests, a few simulated clusters and a real one
 npm test -- PACKAGE...       all tests of packages, the slow ones included; or of a FILE or DIRECTORY
+npm run typecheck            types of all files
 npm run lint                 types of the tests, and the lint rules that need types
 
   --suite NAME,...       only the tests of these suites: ${Object.keys(SUITES).join(', ')}
@@ -30,6 +39,7 @@ const { values, positionals } = parseOptions(USAGE, {
   workers: { type: 'string' },
   coverage: { type: 'boolean', default: false },
   times: { type: 'string' },
+  types: { type: 'boolean', default: false },
   'type-aware': { type: 'boolean', default: false },
   'without-simulation': { type: 'boolean', default: false },
   json: { type: 'boolean', default: false },
@@ -42,6 +52,7 @@ interface Plan {
 }
 
 function plan(): Plan {
+  if (values.types) return { checks: [ALL_TYPES], suites: [] }
   if (values['type-aware']) return { checks: TYPE_AWARE_CHECKS, suites: [] }
   if (values.suite !== undefined) return { checks: [], suites: values.suite.split(',').map(resolveSuite) }
   if (positionals.length > 0)

@@ -1,6 +1,6 @@
 // The released versions of Millrace, taken from the history of the repository, for tests of upgrades.
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process'
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { bundledMain, createDirectory } from '../../../../packages/cli/test/bundle.ts'
 import { MILLRACE, type NodeProgram } from './node-program.ts'
@@ -65,15 +65,13 @@ function install(commit: string, directory: string): void {
   const archive = git('archive', commit)
   check(archive, 'git archive')
   check(spawnSync('tar', ['-x', '-C', directory], { input: archive.stdout }), 'tar')
-  const pnpm = join(root, '.tools', 'node_modules', 'pnpm')
-  const { bin } = JSON.parse(readFileSync(join(pnpm, 'package.json'), 'utf8')) as { bin: Record<string, string> }
-  const entry = join(pnpm, bin['pnpm'] as string)
+  const pnpm = [join(root, 'scripts', 'run.mjs'), 'pnpm']
   // Without the connectors and the tools of tests.
   const wanted = ['packages/cli', releasedPath(commit, 'packages/sdk/streams')].filter((path) =>
     existsSync(join(directory, path)),
   )
   const options = ['--frozen-lockfile', '--prod', ...wanted.flatMap((path) => ['--filter-prod', `{${path}}...`])]
-  check(spawnSync(process.execPath, [entry, 'install', ...options], { cwd: directory }), 'pnpm install')
+  check(spawnSync(process.execPath, [...pnpm, 'install', ...options], { cwd: directory }), 'pnpm install')
 }
 
 function git(...args: readonly string[]): SpawnSyncReturns<Buffer> {
