@@ -8,6 +8,7 @@ import { buildTopology, type Topology } from '../graph/topology.ts'
 import type { TimestampExtractor, Input, SourceNode } from '../graph/node.ts'
 import { checkApp, type VersionCheck } from '../run/check-version.ts'
 import type { CheckOptions, RunOptions } from '../run/options.ts'
+import { PROCESS } from '../run/process-world.ts'
 import { startWorker, type Worker } from '../run/worker.ts'
 import { merge } from '../steps/stateless.ts'
 import { readStore, storeTable } from '../steps/tables.ts'
@@ -104,7 +105,7 @@ export class App {
    * `MillraceError` if an input does not exist or the state of an earlier version would be lost, and with `AuthorizationError` if an ACL is missing.
    */
   run(options: RunOptions): Promise<Worker> {
-    return startWorker(this.topology(), this.idleMs, options)
+    return startWorker(PROCESS, { topology: this.topology(), idleMs: this.idleMs }, options)
   }
 
   /** Checks whether `run` could replace the version that has run on a cluster, for example in a deployment pipeline. It starts and changes nothing. */

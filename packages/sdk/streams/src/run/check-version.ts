@@ -8,6 +8,7 @@ import type { Incompatibility } from '../graph/incompatibilities.ts'
 import type { Topology } from '../graph/topology.ts'
 import { openClient } from './connection.ts'
 import { type CheckOptions, checkSettings } from './options.ts'
+import { PROCESS } from './process-world.ts'
 import {
   checkNames,
   type Comparison,
@@ -71,7 +72,7 @@ export async function checkApp(program: Description, options: CheckOptions): Pro
 
 async function topicIncompatibilities(client: Client, topology: Topology): Promise<Incompatibility[]> {
   try {
-    await checkNames(client, topology, new WarningLog(topology.name))
+    await checkNames(client, topology, new WarningLog(PROCESS, topology.name))
     await checkTopics(client, topology)
     return []
   } catch (error) {

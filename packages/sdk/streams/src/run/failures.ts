@@ -7,8 +7,10 @@ import { RefusedError } from '../task/topic-limits.ts'
 import { deadLetter } from './dead-letter.ts'
 import type { RunSettings } from './options.ts'
 import type { WrittenTopics } from './written-topics.ts'
+import type { World } from './world.ts'
 
 export interface FailureDeps {
+  readonly world: World
   readonly subTopology: SubTopology
   readonly settings: Pick<RunSettings, 'onError' | 'log'>
   readonly written: WrittenTopics
@@ -42,7 +44,11 @@ export class Failures {
     if (cause instanceof RefusedError) this.dependsOnLimits = true
     if (onError === 'skip' || (input !== null && this.deadLettered.has(input))) return
     const { deadLetter: topic } = onError
-    const { record, isChanged } = deadLetter(error, { topic, limits: written.limits(topic), now: Date.now() })
+    const { record, isChanged } = deadLetter(error, {
+      topic,
+      limits: written.limits(topic),
+      now: this.deps.world.wallMs(),
+    })
     if (isChanged) this.dependsOnLimits = true
     send({ ...record, topic })
     if (input !== null) this.deadLettered.add(input)

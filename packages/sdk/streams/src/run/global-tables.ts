@@ -1,6 +1,5 @@
 import { EventEmitter, once } from 'node:events'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { ErrorCode, isRetriable } from '@millrace/base'
 import { type ConsumedRecord, KafkaError } from '@millrace/client'
 import { preparation } from '../task/source.ts'
@@ -13,6 +12,7 @@ import { SUFFIX_SEPARATOR, State } from './state.ts'
 import type { TaskDeps } from './task-loop.ts'
 import { backoffMs } from './task-runner.ts'
 import { resolveStateDir } from './task-state.ts'
+import { sleep } from './world.ts'
 
 const CACHED_ENTRIES = 10_000
 /** After a longer outage the tables are compared with their topics again, because tombstones may be gone. It is within the margin of `isTooOld`. */
@@ -48,7 +48,7 @@ export class GlobalTables {
       subTopology: topology.globals,
       partition: 0,
       hasSortedKeys: topology.hasSortedKeys,
-      now: Date.now(),
+      now: deps.world.wallMs(),
       idleMs,
       cachedEntries: CACHED_ENTRIES,
       writers: {},
@@ -71,7 +71,7 @@ export class GlobalTables {
 
   /** Resolves when the tables have caught up with their topics. `failed` is called if one cannot be read later. */
   static async open(deps: GlobalTablesDeps, failed: (error: Error) => void): Promise<GlobalTables> {
-    const tables = new GlobalTables(deps, await openFree(resolveStateDir(deps.settings, deps.topology.name)))
+    const tables = new GlobalTables(deps, await openFree(deps))
     const { sources } = deps.topology.globals
     if (sources.length === 0) return tables
     tables.isLoaded = false
@@ -126,14 +126,14 @@ export class GlobalTables {
         // For example, a schema registry does not respond, or a topic is recreated. What was read since the last write is read again.
         if (!isRetriable(error) && !isReplaced(error)) throw error
         this.deps.settings.log.warn({ error }, 'cannot update the global tables')
-        await sleep(backoffMs(failures++), undefined, { signal }).catch(() => undefined)
+        await sleep(this.deps.world, backoffMs(failures++), signal)
       }
   }
 
   /** Loads incomplete tables up to the end of their topics, or follows complete ones. */
   private async read(): Promise<void> {
     const { signal } = (this.restarting = new AbortController())
-    const startedAt = Date.now()
+    const startedAt = this.deps.world.wallMs()
     const backlogs = await this.positions(startedAt)
     if (signal.aborted) return
     const assign = backlogs.map(({ assignment }) => assignment)
@@ -143,12 +143,12 @@ export class GlobalTables {
     const isLoading = !this.isLoaded
     const { client } = this.deps
     const batches = isLoading
-      ? readMerged(client, backlogs, signal)
+      ? readMerged(this.deps, backlogs, signal)
       : client.consumer({ assign, signal, giveUpAfterMs: MAX_OUTAGE_MS }).batches()
     for await (const records of batches) await this.add(records)
     if (isLoading ? signal.aborted : this.closing.signal.aborted) return
     // A table that was followed is complete, however long ago its last record came.
-    await this.state.write([], { completeAt: isLoading ? startedAt : Date.now() })
+    await this.state.write([], { completeAt: isLoading ? startedAt : this.deps.world.wallMs() })
     this.isLoaded = !signal.aborted
     this.events.emit('loaded')
   }
@@ -207,7 +207,7 @@ export class GlobalTables {
     await this.state.write(this.task.commit().changes, {
       offsets: Object.fromEntries(Array.from(lastRecords.values(), (last) => [partitionName(last), last.offset + 1])),
       // Afterwards it follows the topics closely.
-      ...(this.isLoaded ? { completeAt: Date.now() } : {}),
+      ...(this.isLoaded ? { completeAt: this.deps.world.wallMs() } : {}),
     })
     this.task.written()
   }
@@ -229,10 +229,11 @@ function partitionName({ topic, partition }: { readonly topic: string; readonly 
 }
 
 /** Each worker needs its own copy. Workers on one machine take the first unused directory. */
-async function openFree(directory: string): Promise<State> {
+async function openFree({ world, settings, topology }: GlobalTablesDeps): Promise<State> {
+  const directory = resolveStateDir(settings, topology.name)
   for (let number = 0; ; number++)
     try {
-      return await State.open(join(directory, `global${SUFFIX_SEPARATOR}${number}`))
+      return await State.open({ world, log: settings.log }, join(directory, `global${SUFFIX_SEPARATOR}${number}`))
     } catch (error) {
       if ((error as { readonly code?: string }).code !== 'DIRECTORY_LOCKED') throw error
     }

@@ -1,11 +1,13 @@
 import { type Logger, MillraceError } from '@millrace/base'
-import type { Client } from '@millrace/client'
+import type { Client, ClientTimer } from '@millrace/client'
 import { type RestoreCounts, restoreCounts, predatesRestore } from './restore-counts.ts'
 import { findTopics } from './topics.ts'
+import type { World } from './world.ts'
 
 const POLL_INTERVAL_MS = 10_000
 
 export interface InputWatchDeps {
+  readonly world: World
   readonly client: Client
   /** The topics that are read, and that of the stored topology. */
   readonly topics: readonly string[]
@@ -21,7 +23,7 @@ export class InputWatch {
   /** The cluster has none of the topics, like one that has replaced a lost cluster and awaits its restore. */
   isClusterEmpty = false
   private readonly deps: InputWatchDeps
-  private readonly timer = setInterval(() => void this.look(), POLL_INTERVAL_MS).unref()
+  private readonly timer: ClientTimer
   private readonly closing = new AbortController()
   private polling: Promise<void> | null = null
   private polledAt = -Infinity
@@ -29,11 +31,12 @@ export class InputWatch {
 
   constructor(deps: InputWatchDeps) {
     this.deps = deps
+    this.timer = deps.world.every(POLL_INTERVAL_MS, () => void this.look()).unref()
   }
 
   /** Checks now, unless the last check is younger than `maxAgeMs`. Never rejects. */
   async look(maxAgeMs = 0): Promise<void> {
-    if (performance.now() - this.polledAt < maxAgeMs) return
+    if (this.deps.world.now() - this.polledAt < maxAgeMs) return
     await (this.polling ??= this.compare()
       .catch((error: unknown) => {
         if (!this.closing.signal.aborted) this.deps.log.warn({ error }, 'cannot check the inputs for new partitions')
@@ -52,7 +55,7 @@ export class InputWatch {
   }
 
   close(): void {
-    clearInterval(this.timer)
+    this.timer.cancel()
     this.closing.abort()
   }
 
@@ -65,6 +68,6 @@ export class InputWatch {
     else if (hasGrown) await changed('grown')
     this.isClusterEmpty = present.length === 0
     this.restores = { ...this.restores, ...restores }
-    this.polledAt = performance.now()
+    this.polledAt = this.deps.world.now()
   }
 }

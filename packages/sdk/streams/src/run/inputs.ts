@@ -1,22 +1,31 @@
 import { isRetriable } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { Input, type InputPosition } from './input.ts'
+import type { RunSettings } from './options.ts'
+import type { World } from './world.ts'
 
 /** For how long a partition is assumed to be caught up. */
 const CHECKED_MS = 100
 const RETRY_MS = 5
 
+export interface InputsDeps {
+  readonly world: World
+  readonly client: Client
+  readonly settings: Pick<RunSettings, 'clock'>
+}
+
 /** The partitions that a task reads. It interleaves them by event time, so records wait until those that the cluster has in the other topics have been fetched. */
 export class Inputs {
+  private readonly world: World
   private readonly client: Client
   private readonly all: readonly Input[]
   private readonly idleMs: number
   private readonly testClock: { now(): number } | null
   /** By input: when it was last known to be caught up with its partition. */
   private readonly atEnd = new Map<Input, number>()
-  private readonly createdAt = performance.now()
-  /** How far the wall clock was ahead of `performance.now()` at that time. */
-  private readonly startedAt = Date.now() - this.createdAt
+  private readonly createdAt: number
+  /** How far the wall clock was ahead of the monotonic clock at that time. */
+  private readonly startedAt: number
   /** By input without a buffered record: since when its partition has more records, which an open transaction may hold back. */
   private readonly heldSince = new Map<Input, number>()
   private isFetchingEnds = false
@@ -25,13 +34,11 @@ export class Inputs {
   private failure: { readonly error: unknown } | null = null
 
   /** A partition is treated as idle for up to `idleMs` after it was last seen to have no more records. */
-  constructor(
-    client: Client,
-    positions: readonly InputPosition[],
-    idleMs: number,
-    testClock: { now(): number } | null = null,
-  ) {
-    this.testClock = testClock
+  constructor({ world, client, settings }: InputsDeps, positions: readonly InputPosition[], idleMs: number) {
+    this.world = world
+    this.createdAt = world.now()
+    this.startedAt = world.wallMs() - this.createdAt
+    this.testClock = settings.clock
     this.client = client
     this.idleMs = idleMs
     this.all = positions.map((position) => new Input(client, position, () => this.changed()))
@@ -42,7 +49,7 @@ export class Inputs {
    * the partitions are idle, such as while no broker responds: their next records may belong to those windows.
    */
   clock(): number {
-    const now = performance.now()
+    const now = this.world.now()
     const limit = now - this.idleMs
     const seen = (input: Input): number => this.atEnd.get(input) ?? this.createdAt
     const unsure = this.all.filter((input) => input.head === undefined && seen(input) < limit)
@@ -54,7 +61,7 @@ export class Inputs {
 
   /** `clock` without its pauses. */
   get now(): number {
-    return Math.floor(this.testClock?.now() ?? this.startedAt + performance.now())
+    return Math.floor(this.testClock?.now() ?? this.startedAt + this.world.now())
   }
 
   /** The next record of each partition that has one. Empty when a record must arrive first. */
@@ -104,20 +111,20 @@ export class Inputs {
   private sleep(ms: number): Promise<void> {
     return new Promise((resolve) => {
       const end = (): void => {
-        clearTimeout(timer)
+        timer.cancel()
         this.wake = null
         resolve()
       }
-      const timer = setTimeout(() => {
+      const timer = this.world.after(ms, () => {
         for (const input of this.all) if (this.failure === null) this.guard(() => input.skipMarkers())
         end()
-      }, ms)
+      })
       this.wake = end
     })
   }
 
   private areAtEnd(empty: readonly Input[]): boolean {
-    const limit = performance.now() - CHECKED_MS
+    const limit = this.world.now() - CHECKED_MS
     const unsure = empty.filter((input) => (this.atEnd.get(input) ?? -Infinity) < limit)
     if (unsure.length === 0) return true
     if (!this.isFetchingEnds) void this.fetchEndOffsets(unsure)
@@ -132,12 +139,12 @@ export class Inputs {
       const partitions = inputs.map(({ topic, partition }) => ({ topic, partition }))
       const ends = await admin.partitionOffsets(partitions, 'latest')
       // An open transaction is waited for no longer than an idle input. After that, its records are ignored for now.
-      const limit = performance.now() - 2 * this.idleMs
+      const limit = this.world.now() - 2 * this.idleMs
       const isOverdue = (input: Input): boolean => (this.heldSince.get(input) ?? Infinity) < limit
       const stable = inputs.some(isOverdue) ? await admin.partitionOffsets(partitions, 'last-stable') : ends
-      setTimeout(() => {
+      this.world.after(RETRY_MS, () => {
         this.guard(() => {
-          const now = performance.now()
+          const now = this.world.now()
           for (const [at, input] of inputs.entries()) {
             if (input.skipMarkers() >= (ends[at] ?? Infinity)) this.heldSince.delete(input)
             else if (!this.heldSince.has(input)) this.heldSince.set(input, now)
@@ -146,7 +153,7 @@ export class Inputs {
         })
         this.isFetchingEnds = false
         this.changed()
-      }, RETRY_MS)
+      })
     } catch (error) {
       this.isFetchingEnds = false
       if (!isRetriable(error)) this.failure = { error }

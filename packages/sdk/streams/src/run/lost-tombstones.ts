@@ -7,8 +7,10 @@ import type { StoreSpec } from '../task/store.ts'
 import type { Progress } from './progress.ts'
 import { isTooOld } from './restore.ts'
 import type { State } from './state.ts'
+import type { World } from './world.ts'
 
 export interface LostTombstonesDeps {
+  readonly world: World
   readonly client: Client
   readonly subTopology: SubTopology
   readonly partition: number
@@ -26,7 +28,7 @@ export async function uncheckedTopics(deps: Omit<LostTombstonesDeps, 'partition'
   for (const topic of new Set(subTopology.stores.flatMap((store) => store.topic ?? []))) {
     // The offsets of a group expire after days.
     const isExpired = (committed === 'none' || committed === 'others') && state.position.offsets[topic] !== undefined
-    const wasAway = isExpired || (committedAt !== null && isTooOld(committedAt, Date.now()))
+    const wasAway = isExpired || (committedAt !== null && isTooOld(committedAt, deps.world.wallMs()))
     if (unchecked.includes(topic) || (wasAway && (await isCompacted(deps, topic)))) found.push(topic)
   }
   return found

@@ -4,15 +4,18 @@ import { rejectionReason } from '../task/topic-limits.ts'
 import type { CommitRecord } from './outputs.ts'
 import type { PartitionCounts } from './topics.ts'
 import type { WrittenTopics } from './written-topics.ts'
+import type { World } from './world.ts'
 
 /** Adds the markers of a task to its commits. */
 export class MarkerWriter {
+  private readonly world: Pick<World, 'wallMs'>
   private readonly counts: PartitionCounts
   private readonly written: Pick<WrittenTopics, 'limits'>
   /** The topics whose readers know that the task is active. In an earlier run it may have reported that it is idle. */
   private readonly active = new Set<string>()
 
-  constructor(counts: PartitionCounts, written: Pick<WrittenTopics, 'limits'>) {
+  constructor(world: Pick<World, 'wallMs'>, counts: PartitionCounts, written: Pick<WrittenTopics, 'limits'>) {
+    this.world = world
     this.counts = counts
     this.written = written
   }
@@ -27,7 +30,7 @@ export class MarkerWriter {
   }
 
   private broadcast(topic: string, marker: Marker): CommitRecord[] {
-    const record = { topic, key: null, value: null, headers: markerHeaders(marker), timestamp: Date.now() }
+    const record = { topic, key: null, value: null, headers: markerHeaders(marker), timestamp: this.world.wallMs() }
     const problem = rejectionReason(this.written.limits(topic), record, record.timestamp)
     if (problem === null)
       return Array.from({ length: this.counts.get(topic) ?? 0 }, (_, partition) => ({ ...record, partition }))

@@ -1,10 +1,9 @@
-import { realpathSync } from 'node:fs'
-import { hostname } from 'node:os'
-import { randomUUID } from 'node:crypto'
 import type { WorkGroupMember, WorkPart } from '@millrace/client'
 import { costOfMove, type Member, type MemberData, assignStandbys, type RolloutData } from './placement.ts'
+import type { World } from './world.ts'
 
 export interface MembersOptions {
+  readonly world: World
   readonly address: string
   /** The application version. */
   readonly version: number
@@ -29,7 +28,7 @@ export function taskName({ work, part }: WorkPart): string {
 export class Members {
   private readonly options: MembersOptions
   private readonly directory: string
-  private readonly start = randomUUID()
+  private readonly start: string
   private all: readonly Member[] = []
   private ownId = ''
   /** By task that is being reassigned: its previous owner. */
@@ -39,7 +38,8 @@ export class Members {
 
   constructor(options: MembersOptions) {
     this.options = options
-    this.directory = `${hostname()}:${realpathSync(options.directory)}`
+    this.directory = options.world.disk.identify(options.directory)
+    this.start = options.world.uuid()
   }
 
   /** What this worker reports to the others. */

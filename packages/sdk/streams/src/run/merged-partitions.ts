@@ -1,6 +1,7 @@
 import type { Assignment, Client, ConsumedRecord, Consumer } from '@millrace/client'
 import { isPlausible } from '../task/event-time.ts'
 import { checkReached } from './restore.ts'
+import type { World } from './world.ts'
 
 /** For all partitions together. */
 const PREFETCH_BYTES = 32 << 20
@@ -24,7 +25,7 @@ interface Cursor {
  * in one partition and its new value in another, and compaction removes neither.
  */
 export async function* readMerged(
-  client: Client,
+  { world, client }: { readonly world: World; readonly client: Client },
   backlogs: readonly Backlog[],
   signal: AbortSignal,
 ): AsyncGenerator<readonly ConsumedRecord[]> {
@@ -44,7 +45,7 @@ export async function* readMerged(
       }))
       // A closed consumer looks like one that has reached its end.
       for (let open = await refill(cursors); open.length > 0 && !signal.aborted; open = await refill(open))
-        yield takeOldest(open)
+        yield takeOldest(open, world.wallMs())
     } finally {
       signal.removeEventListener('abort', close)
       close()
@@ -76,8 +77,7 @@ async function refill(cursors: readonly Cursor[]): Promise<Cursor[]> {
  * Takes records up to the limit, or until a cursor needs its next batch. One with an implausible timestamp comes first,
  * so that it does not delay its partition.
  */
-function takeOldest(cursors: readonly Cursor[]): ConsumedRecord[] {
-  const now = Date.now()
+function takeOldest(cursors: readonly Cursor[], now: number): ConsumedRecord[] {
   const nextTime = ({ records, at }: Cursor): number => {
     const { timestamp } = records[at] as ConsumedRecord
     return isPlausible(timestamp, now) ? timestamp : -Infinity

@@ -5,6 +5,7 @@ import { type Duration, durationMs, positiveMs } from '../duration.ts'
 import { type Connection, resolveConnection, STREAMS_CONNECTION_FIELDS, type StreamsConnection } from './connection.ts'
 import { DirectoryStorage, type SnapshotStorage } from './snapshot-storage.ts'
 import { WarningLog, withReasons } from './worker-log.ts'
+import type { World } from './world.ts'
 
 /** Snapshots of the state, so that a worker without local state replays only the tail of the changelog. */
 export interface SnapshotOptions {
@@ -103,7 +104,7 @@ const CHOICES = {
 } as const
 
 /** Throws `MillraceError` CONFIG_INVALID for invalid options. */
-export function runSettings(options: RunOptions, application: string): RunSettings {
+export function runSettings(world: World, options: RunOptions, application: string): RunSettings {
   const { connection, dropState } = checkSettings(options, 'app.run')
   const { stateDir, commitInterval = 100, sessionTimeout = '10s', closeTimeout = '20s' } = options
   if (typeof stateDir !== 'string' || stateDir === '') throw invalid('stateDir', 'the path of a directory', stateDir)
@@ -117,7 +118,7 @@ export function runSettings(options: RunOptions, application: string): RunSettin
     standbys: options.standbys ?? 0,
     snapshots: options.snapshots === undefined ? null : snapshotSettings(options.snapshots),
     address: options.address ?? '',
-    log: options.log ? withReasons(options.log) : new WarningLog(application),
+    log: options.log ? withReasons(options.log) : new WarningLog(world, application),
     clock: options.clock ?? null,
     commitMs: positiveMs(commitInterval, 'commitInterval'),
     sessionTimeoutMs: positiveMs(sessionTimeout, 'sessionTimeout'),

@@ -1,8 +1,8 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { ErrorCode } from '@millrace/base'
 import type { Client, NewOffset, Producer, ProducerRecord, SentRecord, WorkGroup } from '@millrace/client'
 import { KafkaError, SendAllError, type SendError } from '@millrace/client'
 import type { RecordContent } from '../task/topic-limits.ts'
+import { sleep, type World } from './world.ts'
 
 /** A record of a commit. */
 export type CommitRecord = Omit<RecordContent, 'headers'> &
@@ -116,12 +116,20 @@ const PAUSE_MS = 50
 /** For the records of a commit, and for its offsets. Afterwards the task restarts, or stops if the worker is closing. */
 const DELIVERY_MS = 30_000
 
+interface AtLeastOnceDeps {
+  readonly world: World
+  readonly client: Client
+  readonly group: WorkGroup
+}
+
 export class AtLeastOnce implements Outputs {
+  private readonly world: World
   private readonly group: WorkGroup
   private readonly mayWrite: () => boolean
   private readonly producer: Producer
 
-  constructor(client: Client, group: WorkGroup, batching: Batching = {}) {
+  constructor({ world, client, group }: AtLeastOnceDeps, batching: Batching = {}) {
+    this.world = world
     this.group = group
     this.mayWrite = group.lease()
     // Nothing fences this producer. Its results and changes would overwrite the newer ones of the next owner.
@@ -151,15 +159,15 @@ export class AtLeastOnce implements Outputs {
       } catch (error) {
         throw explainError(error, group)
       }
-    for (const deadline = performance.now() + DELIVERY_MS; ;)
+    for (const deadline = this.world.now() + DELIVERY_MS; ;)
       try {
         if (!this.mayWrite()) throw new KafkaError(ErrorCode.UNKNOWN_MEMBER_ID, 'commit of a task that was lost')
         await this.group.commitOffsets(offsets)
         return sent
       } catch (error) {
         const isRebalancing = error instanceof KafkaError && REBALANCE_ERRORS.has(error.code)
-        if (!isRebalancing || performance.now() >= deadline) throw error
-        await sleep(PAUSE_MS)
+        if (!isRebalancing || this.world.now() >= deadline) throw error
+        await sleep(this.world, PAUSE_MS)
       }
   }
 

@@ -16,9 +16,9 @@ export function processedTopic(application: string): NewTopic {
   return { name: `${application}-topology-offsets`, partitions: 1, configs }
 }
 
-export function processedRecord(application: string, offset: ProcessedOffset): CommitRecord {
+export function processedRecord(application: string, offset: ProcessedOffset, timestamp: number): CommitRecord {
   const [key, value] = [Buffer.from(`${offset.topic}-${offset.partition}`), Buffer.from(JSON.stringify(offset))]
-  return { topic: processedTopic(application).name, partition: 0, key, value, timestamp: Date.now() }
+  return { topic: processedTopic(application).name, partition: 0, key, value, timestamp }
 }
 
 /** By input. All tasks share one partition, so an open transaction of another task can hide the last commit. This then rejects with a retriable error. */

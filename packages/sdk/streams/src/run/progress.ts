@@ -40,9 +40,9 @@ export function offsetsToCommit(
   { sources }: SubTopology,
   progress: Pick<Progress, 'offsets' | 'times'> &
     Partial<Pick<Progress, 'topicIds' | 'startOffsets' | 'unchecked' | 'version' | 'changelogs'>>,
+  at: number,
 ): NewOffset[] {
   const { offsets, times, topicIds = {}, startOffsets, unchecked = [], version } = progress
-  const at = Date.now()
   return offsets.map(({ topic, partition, offset }) => {
     const own = sources.filter((source) => source.topic === topic).map(({ name }) => [name, times[name] ?? {}] as const)
     const metadata = encodeMetadata(own, {

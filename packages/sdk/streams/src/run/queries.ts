@@ -1,16 +1,17 @@
 import { partitionOfKey } from '@millrace/client'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { durationLiteral, MillraceError } from '@millrace/base'
 import type { SourceNode } from '../graph/node.ts'
 import { inputsOf, type SubTopology, storesOf, queryableStores, type Topology, taskId } from '../graph/topology.ts'
 import type { StoreSpec } from '../task/store.ts'
 import type { Members } from './members.ts'
-import type { KeyRange, State, StateEntry } from './state.ts'
+import type { State, StateEntry } from './state.ts'
 import type { TaskRunner } from './task-runner.ts'
 import { type PartitionCounts, taskIds } from './topics.ts'
 import { type ReadPage, WorkerStore } from './worker-store.ts'
+import { type KeyRange, sleep, type World } from './world.ts'
 
 export interface QueriesDeps {
+  readonly world: World
   readonly topology: Topology
   readonly counts: PartitionCounts
   readonly members: Members
@@ -140,7 +141,7 @@ export class Queries {
     for (let waitedMs = 0; this.end === null; waitedMs += TICK_MS) {
       yield
       if (waitedMs >= this.deps.timeoutMs) return
-      await (this.tick ??= sleep(TICK_MS).then(() => void (this.tick = null)))
+      await (this.tick ??= sleep(this.deps.world, TICK_MS).then(() => void (this.tick = null)))
     }
   }
 

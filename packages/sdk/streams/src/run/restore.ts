@@ -9,6 +9,7 @@ import { ownTime } from '../task/topic-limits.ts'
 import { type StoreStartOffsets, FROM_SOURCE_TOPIC } from './changelog-start-offsets.ts'
 import { leaderless, type Logs, readLogs, type TaskScope } from './logs.ts'
 import type { State, StatePosition } from './state.ts'
+import type { World } from './world.ts'
 
 /** State that misses a tombstone before compaction removes it would keep the entry for ever. */
 const TOMBSTONES_KEPT_MS = DELETE_RETENTION_MS - 3_600_000
@@ -28,6 +29,7 @@ export function checkReached({ position }: Consumer, topic: string, end: number)
 }
 
 export interface RestoreContext extends TaskScope {
+  readonly world: World
   readonly client: Client
   readonly logs: Logs
   readonly state: State
@@ -61,7 +63,7 @@ interface Missing extends Changelog {
 export async function restore(context: RestoreContext): Promise<void> {
   const { subTopology, state, progress } = context
   if (subTopology.stores.length === 0) return
-  const startedAt = Date.now()
+  const startedAt = context.world.wallMs()
   const missing = await prepare(context, startedAt)
   let left = missing.reduce((sum, { from, end }) => sum + Math.max(0, end - from), 0)
   progress(left)

@@ -4,10 +4,12 @@ import type { Logs, TaskScope } from './logs.ts'
 import type { Outputs } from './outputs.ts'
 import { offsetsToCommit, type Progress } from './progress.ts'
 import type { State } from './state.ts'
+import type { World } from './world.ts'
 
 const PAGE_SIZE = 5_000
 
 export interface SeedContext extends TaskScope {
+  readonly world: World
   readonly logs: Logs
   readonly state: State
   readonly outputs: Pick<Outputs, 'commit'>
@@ -21,12 +23,12 @@ export interface SeedContext extends TaskScope {
  * last commit records where they start there, a task that crashes resumes from the source topic.
  */
 export async function seedTables(context: SeedContext): Promise<StoreStartOffsets> {
-  const { topology, subTopology, partition, state, outputs, progress, storeStarts, logs, signal } = context
+  const { world, topology, subTopology, partition, state, outputs, progress, storeStarts, logs, signal } = context
   const stores = subTopology.stores.filter(({ name }) => storeStarts[name] === FROM_SOURCE_TOPIC)
   if (stores.length === 0) return storeStarts
   const next: Record<string, number> = { ...storeStarts }
   const changelogs: Record<string, number> = {}
-  const unchanged = offsetsToCommit(subTopology, progress)
+  const unchanged = offsetsToCommit(subTopology, progress, world.wallMs())
   for (const store of stores) {
     const topic = changelogTopic(topology.name, store)
     next[store.name] = logs.get(topic)?.latest ?? 0
@@ -48,7 +50,11 @@ export async function seedTables(context: SeedContext): Promise<StoreStartOffset
   await outputs.commit({
     records: [],
     changes: [],
-    offsets: offsetsToCommit(subTopology, { ...progress, startOffsets: startOffsetsById(subTopology, next) }),
+    offsets: offsetsToCommit(
+      subTopology,
+      { ...progress, startOffsets: startOffsetsById(subTopology, next) },
+      world.wallMs(),
+    ),
   })
   await state.write([], { changelogs, begins: next })
   return next

@@ -1,11 +1,10 @@
-import { createHash, randomUUID } from 'node:crypto'
-import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { createHash } from 'node:crypto'
 import { basename, join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from '@millrace/base'
 import type { SnapshotStorage } from './snapshot-storage.ts'
 import { SUFFIX_SEPARATOR, type State, type StatePosition } from './state.ts'
 import { restoreLogger } from './worker-log.ts'
+import type { World } from './world.ts'
 
 /** A file of a snapshot. Its content is an object named after its SHA-256, so that an SSTable is uploaded once for all snapshots. */
 interface SnapshotFile {
@@ -23,6 +22,7 @@ interface Manifest {
 }
 
 export interface SnapshotsOptions {
+  readonly world: World
   readonly storage: SnapshotStorage
   /** The directory of the task in the storage. */
   readonly directory: string
@@ -41,6 +41,7 @@ const ENDING_MS = 500
 
 /** The snapshots of one task. */
 export class Snapshots {
+  private readonly world: World
   private readonly options: SnapshotsOptions
   private dueAt = Infinity
   /** Resolves when no upload is in progress. */
@@ -51,12 +52,13 @@ export class Snapshots {
   private readonly tables = new Map<string, SnapshotFile>()
 
   constructor(options: SnapshotsOptions) {
+    this.world = options.world
     this.options = options
     this.signal = AbortSignal.any([options.signal, this.closing.signal])
   }
 
   get isDue(): boolean {
-    return Date.now() >= this.dueAt
+    return this.world.wallMs() >= this.dueAt
   }
 
   /** Determines when the next snapshot is due: other workers may have taken some. */
@@ -64,9 +66,9 @@ export class Snapshots {
     try {
       const [last] = await this.manifests()
       // The clock of the worker that took it may have been wrong.
-      this.dueAt = last === undefined ? 0 : Math.min(manifestTime(last), Date.now()) + this.options.everyMs
+      this.dueAt = last === undefined ? 0 : Math.min(manifestTime(last), this.world.wallMs()) + this.options.everyMs
     } catch (error) {
-      this.dueAt = Date.now() + RETRY_MS
+      this.dueAt = this.world.wallMs() + RETRY_MS
       this.warn(error, 'cannot list the snapshots')
     }
   }
@@ -77,33 +79,36 @@ export class Snapshots {
    */
   async take(state: State, isComplete: () => Promise<boolean>): Promise<void> {
     const { log, directory: task, everyMs } = this.options
-    const copy = `${state.path}${SUFFIX_SEPARATOR}snapshot-${randomUUID()}`
+    const copy = `${state.path}${SUFFIX_SEPARATOR}snapshot-${this.world.uuid()}`
     const failed = (error: unknown): void => {
-      this.dueAt = Date.now() + Math.min(everyMs, RETRY_MS)
+      this.dueAt = this.world.wallMs() + Math.min(everyMs, RETRY_MS)
       if (!this.signal.aborted) this.warn(error, 'cannot take a snapshot')
     }
     this.dueAt = Infinity
-    const completeAt = Date.now()
+    const completeAt = this.world.wallMs()
     try {
       if (!(await isComplete())) throw new Error('the changelogs have changes that this worker has not applied')
       await state.write([], { completeAt })
-      const since = performance.now()
+      const since = this.world.now()
       await state.checkpoint(copy)
-      log.debug({ task, pauseMs: Math.round(performance.now() - since) }, 'state copied for a snapshot')
+      log.debug({ task, pauseMs: Math.round(this.world.now() - since) }, 'state copied for a snapshot')
     } catch (error) {
-      await deleteCopy(copy)
+      await deleteCopy(this.world, copy)
       if (!state.isOpen) throw error
       return failed(error)
     }
     this.uploaded = this.upload(copy, state.position)
-      .then(() => void (this.dueAt = Date.now() + everyMs), failed)
-      .then(() => deleteCopy(copy))
+      .then(() => void (this.dueAt = this.world.wallMs() + everyMs), failed)
+      .then(() => deleteCopy(this.world, copy))
   }
 
   /** Aborts an upload without waiting long: another worker may need the task. The next snapshot reuses what was uploaded. */
   async close(): Promise<void> {
     this.closing.abort()
-    await Promise.race([this.uploaded, sleep(ENDING_MS, undefined, { ref: false })])
+    const { promise: timeout, resolve } = Promise.withResolvers<void>()
+    const timer = this.world.after(ENDING_MS, resolve)
+    await Promise.race([this.uploaded, timeout])
+    timer.cancel()
   }
 
   /**
@@ -132,19 +137,19 @@ export class Snapshots {
     const stored = new Set(await storage.list(`${directory}/files`))
     const files: SnapshotFile[] = []
     let uploadedBytes = 0
-    await this.each(await readdir(copy), async (name) => {
+    await this.each(await this.world.disk.list(copy), async (name) => {
       const known = this.tables.get(name)
       const isStored = known !== undefined && stored.has(`${directory}/files/${known.hash}`)
       const file = isStored ? known : await this.uploadFile(join(copy, name), stored)
       files.push(file)
       if (file !== known && !stored.has(`${directory}/files/${file.hash}`)) uploadedBytes += file.size
     })
-    const createdAt = Date.now()
+    const createdAt = this.world.wallMs()
     const manifest: Manifest = { format: 1, createdAt, position, files }
     // The name of the newest one sorts last, even if the clock was ahead when the previous one was taken.
     const [last] = await this.manifests()
     const order = Math.max(createdAt, last === undefined ? 0 : manifestTime(last) + 1)
-    const name = `${directory}/manifests/${String(order).padStart(15, '0')}-${randomUUID()}.json`
+    const name = `${directory}/manifests/${String(order).padStart(15, '0')}-${this.world.uuid()}.json`
     await storage.put(name, Buffer.from(JSON.stringify(manifest)))
     log.info({ task: directory, uploadedBytes, files: files.length }, 'snapshot made')
     await this.deleteOld(stored)
@@ -152,7 +157,7 @@ export class Snapshots {
 
   private async uploadFile(path: string, stored: ReadonlySet<string>): Promise<SnapshotFile> {
     const { storage, directory } = this.options
-    const content = await readFile(path)
+    const content = await this.world.disk.readFile(path)
     const file = { name: basename(path), size: content.length, hash: sha256(content) }
     const object = `${directory}/files/${file.hash}`
     if (!stored.has(object)) await storage.put(object, content)
@@ -176,29 +181,30 @@ export class Snapshots {
   private async download(path: string, { files, createdAt }: Manifest): Promise<void> {
     const { log, directory: task } = this.options
     const part = `${path}${SUFFIX_SEPARATOR}download`
-    await mkdir(part, { recursive: true })
+    const { disk } = this.world
+    await disk.mkdir(part)
     const wanted = new Set(files.map(({ name }) => name))
-    for (const name of await readdir(part)) if (!wanted.has(name)) await rm(join(part, name), { force: true })
+    for (const name of await disk.list(part)) if (!wanted.has(name)) await disk.remove(join(part, name))
     log.info({ task, snapshot: new Date(createdAt).toISOString() }, 'downloading state from a snapshot')
-    const logProgress = restoreLogger(log, task, 'bytes')
+    const logProgress = restoreLogger(this.options, task, 'bytes')
     let left = files.reduce((sum, { size }) => sum + size, 0)
     logProgress(left)
     await this.each(files, async (file) => {
       await this.downloadFile(join(part, file.name), file)
       logProgress((left -= file.size))
     })
-    await rm(path, { recursive: true, force: true })
-    await rename(part, path)
+    await disk.remove(path)
+    await disk.rename(part, path)
   }
 
   private async downloadFile(path: string, { hash }: SnapshotFile): Promise<void> {
-    const present = await readFile(path).catch(() => null)
+    const present = await this.world.disk.readFile(path).catch(() => null)
     if (present !== null && sha256(present) === hash) return
     const content = await this.options.storage.get(`${this.options.directory}/files/${hash}`)
     if (content === null) throw new Error(`the object ${hash} is missing`)
     if (sha256(content) !== hash) throw new Error(`the object ${hash} is damaged`)
     // The database trusts its SSTables, so they must also be complete after a power failure.
-    await writeFile(path, content, { flush: true })
+    await this.world.disk.writeFile(path, content)
   }
 
   /** The newest one first. */
@@ -237,8 +243,8 @@ export class Snapshots {
 }
 
 /** What cannot be deleted now is deleted when a worker starts. */
-async function deleteCopy(path: string): Promise<void> {
-  await rm(path, { recursive: true, force: true }).catch(() => undefined)
+async function deleteCopy({ disk }: World, path: string): Promise<void> {
+  await disk.remove(path).catch(() => undefined)
 }
 
 function sha256(content: Uint8Array): string {

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { resolveStartOffsets } from './changelog-start-offsets.ts'
 import { readLogs } from './logs.ts'
 import { committedState } from './progress.ts'
@@ -6,6 +5,7 @@ import { restore } from './restore.ts'
 import type { StateCleaner } from './state-cleaner.ts'
 import type { State } from './state.ts'
 import { openTaskState, type TaskStateDeps } from './task-state.ts'
+import { sleep } from './world.ts'
 
 export interface StandbyDeps extends Omit<TaskStateDeps, 'signal'> {
   /** Called once the standby has caught up with the changelogs. */
@@ -62,9 +62,9 @@ export class Standby {
   }
 
   private async catchUp(state: State): Promise<void> {
-    const { client, topology, subTopology, partition, settings } = this.deps
+    const { world, client, topology, subTopology, partition, settings } = this.deps
     const committed = await client.admin.groups.offsets(topology.name)
-    const task = { client, topology, subTopology, partition, state, logs: await readLogs(client, this.deps) }
+    const task = { world, client, topology, subTopology, partition, state, logs: await readLogs(client, this.deps) }
     await restore({
       ...task,
       storeStarts: resolveStartOffsets({
@@ -86,7 +86,7 @@ export class Standby {
   }
 
   private pause(ms: number): Promise<void> {
-    return sleep(ms, undefined, { signal: this.ending.signal }).catch(() => undefined)
+    return sleep(this.deps.world, ms, this.ending.signal)
   }
 }
 

@@ -1,11 +1,8 @@
-import { existsSync, constants } from 'node:fs'
-import { rm, copyFile, link, mkdir, readdir } from 'node:fs/promises'
-import { basename, join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { MillraceError } from '@millrace/base'
-import { ClassicLevel } from 'classic-level'
+import { basename } from 'node:path'
+import { errorMessage, type Logger, MillraceError } from '@millrace/base'
 import type { StoreChange, StoredValue } from '../task/store.ts'
 import type { RestoreCounts } from './restore-counts.ts'
+import { type Database, type DatabaseChange, type KeyRange, sleep, type World } from './world.ts'
 
 /** The position of a task's state. It is written in the same batch as the data. */
 export interface StatePosition {
@@ -26,24 +23,19 @@ export interface StatePosition {
 type PositionChange = Partial<Omit<StatePosition, 'offsets'> & { readonly offsets: StatePosition['offsets'] | null }>
 
 const NOTHING: StatePosition = { offsets: {}, changelogs: {}, topicIds: {}, completeAt: 0 }
-const ENCODINGS = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
 /** No store has an empty name. */
 const POSITION = Buffer.from('\0position')
 const TIMESTAMP_BYTES = 8
+const PAGE_SIZE = 2_000
 const REOPEN_TRIES = 50
 const REOPEN_MS = 20
 
 /** Marks directories that do not belong to a task. Tasks are named after topics, whose names cannot contain it. */
 export const SUFFIX_SEPARATOR = '@'
 
-/** Entries of a store between two keys, at most `limit`. */
-export interface KeyRange {
-  readonly gte?: Uint8Array
-  readonly gt?: Uint8Array
-  readonly lte?: Uint8Array
-  readonly lt?: Uint8Array
-  readonly limit: number
-  readonly reverse?: boolean
+export interface StateDeps {
+  readonly world: World
+  readonly log: Logger
 }
 
 export interface StateEntry extends StoredValue {
@@ -60,51 +52,57 @@ export type FillDirectory = (path: string) => Promise<void>
 export class State implements AsyncDisposable {
   readonly path: string
   position: StatePosition
-  private readonly level: ClassicLevel<Buffer, Buffer>
+  private readonly world: World
+  private database: Database
   private readonly prefixes = new Map<string, Buffer>()
   private isDamaged = false
   /** While the database is closed for a checkpoint. */
   private pause: Promise<void> | null = null
   private readonly queries = new Set<Promise<unknown>>()
 
-  private constructor(path: string, level: ClassicLevel<Buffer, Buffer>, position: StatePosition) {
+  private constructor(world: World, path: string, database: Database) {
+    this.world = world
     this.path = path
-    this.level = level
-    this.position = position
+    this.database = database
+    this.position = {
+      ...NOTHING,
+      ...(JSON.parse(database.get(POSITION)?.toString() ?? '{}') as Partial<StatePosition>),
+    }
+  }
+
+  /** Opens the directory as `find` does. If there is no state, it is created with `fill`, or else empty. */
+  static async open(deps: StateDeps, path: string, fill?: FillDirectory): Promise<State> {
+    const found = await State.find(deps, path)
+    if (found !== null) return found
+    await fill?.(path)
+    return (await State.read(deps, path)) ?? State.open(deps, path)
   }
 
   /**
-   * Opens the directory, or creates it, optionally with `fill`. A corrupt database is deleted, because the changelogs have it all. Rejects with DIRECTORY_LOCKED
-   * while another process has it open.
+   * Opens existing state, and resolves with null if there is none. Damaged state is deleted, because the changelogs
+   * have it all. It rejects with DIRECTORY_LOCKED while another worker has the state open.
    */
-  static async open(path: string, fill: FillDirectory = async () => undefined): Promise<State> {
-    if (!State.exists(path)) await fill(path)
+  static async find(deps: StateDeps, path: string): Promise<State | null> {
+    return deps.world.disk.hasDatabase(path) ? State.read(deps, path) : null
+  }
+
+  private static async read({ world, log }: StateDeps, path: string): Promise<State | null> {
+    let database: Database | undefined
     try {
-      return await State.read(path)
+      database = await world.disk.openDatabase(path)
+      return new State(world, path, database)
     } catch (error) {
+      await database?.close()
       if (errorCode(error) !== 'LEVEL_CORRUPTION') throw openError(path, error)
+      log.warn({ task: basename(path), error }, 'the local state is damaged, so it is deleted and rebuilt')
+      await world.disk.remove(path)
+      return null
     }
-    await rm(path, { recursive: true, force: true })
-    await fill(path)
-    return State.read(path)
-  }
-
-  /** Whether the directory has a database. */
-  static exists(path: string): boolean {
-    return existsSync(`${path}/CURRENT`)
-  }
-
-  private static async read(path: string): Promise<State> {
-    const level = new ClassicLevel<Buffer, Buffer>(path, ENCODINGS)
-    await level.open()
-    const position = await level.get(POSITION)
-    const stored = JSON.parse(position?.toString() ?? '{}') as Partial<StatePosition>
-    return new State(path, level, { ...NOTHING, ...stored })
   }
 
   /** False after a checkpoint that could not reopen the database. */
   get isOpen(): boolean {
-    return this.level.status === 'open'
+    return this.database.isOpen
   }
 
   /** How many changelog records the state has applied: of two copies, the one with more is newer. */
@@ -115,18 +113,16 @@ export class State implements AsyncDisposable {
   /** Synchronous, because an awaited read for each record is ten times slower. */
   get(store: string, key: Uint8Array): StoredValue | undefined {
     try {
-      const found = this.level.getSync(this.encodeKey(store, key))
+      const found = this.database.get(this.encodeKey(store, key))
       return found && decodeValue(found)
     } catch (error) {
-      this.isDamaged = errorCode(error) === 'LEVEL_CORRUPTION'
-      throw stateError(this.path, 'read', error, this.isDamaged)
+      throw this.failure('read', error)
     }
   }
 
   /** All keys of a store. */
   async keys(store: string): Promise<Uint8Array[]> {
-    const { length } = this.storePrefix(store)
-    return (await this.level.keys(this.range(store)).all()).map((key) => key.subarray(length))
+    return (await this.entries(store, { limit: Infinity })).map(({ key }) => key)
   }
 
   /** Committed entries of a store in the order of their keys, for queries. */
@@ -138,7 +134,7 @@ export class State implements AsyncDisposable {
       ...(bounds.lte === undefined && bounds.lt === undefined ? { lt } : {}),
       ...Object.fromEntries(Object.entries(bounds).map(([name, key]) => [name, this.encodeKey(store, key)])),
     }
-    const found = await this.query(() => this.level.iterator({ ...range, limit, reverse }).all())
+    const found = await this.query(() => this.database.entries({ ...range, limit, reverse }))
     return found.map(([key, value]) => ({ key: key.subarray(length), ...decodeValue(value) }))
   }
 
@@ -153,7 +149,7 @@ export class State implements AsyncDisposable {
       Promise.all(
         stores.map((store) => {
           const { gte, lt } = this.range(store)
-          return this.level.approximateSize(gte, lt)
+          return this.database.size(gte, lt)
         }),
       ),
     )
@@ -170,15 +166,15 @@ export class State implements AsyncDisposable {
       restores: { ...this.position.restores, ...position.restores },
       completeAt: position.completeAt ?? this.position.completeAt,
     }
-    const batch = changes.map(({ store, key, value, timestamp }) =>
-      value === null
-        ? ({ type: 'del', key: this.encodeKey(store, key) } as const)
-        : ({ type: 'put', key: this.encodeKey(store, key), value: encodeValue(value, timestamp) } as const),
-    )
+    const batch = changes.map(({ store, key, value, timestamp }): DatabaseChange => [
+      this.encodeKey(store, key),
+      value && encodeValue(value, timestamp),
+    ])
+    batch.push([POSITION, Buffer.from(JSON.stringify(next))])
     try {
-      await this.level.batch([...batch, { type: 'put', key: POSITION, value: Buffer.from(JSON.stringify(next)) }])
+      await this.database.write(batch)
     } catch (error) {
-      throw stateError(this.path, 'written', error)
+      throw this.failure('written', error)
     }
     this.position = next
   }
@@ -187,8 +183,10 @@ export class State implements AsyncDisposable {
   async clear(store: string): Promise<void> {
     const { [store]: _, ...changelogs } = this.position.changelogs
     this.position = { ...this.position, changelogs }
-    await this.write([], {})
-    await this.level.clear(this.range(store))
+    for await (const page of this.pages(store, { limit: PAGE_SIZE })) {
+      const deletions = page.map(({ key, timestamp }) => ({ store, key, value: null, timestamp }))
+      await this.write(deletions, {})
+    }
   }
 
   /**
@@ -206,8 +204,8 @@ export class State implements AsyncDisposable {
 
   async close(): Promise<void> {
     await Promise.allSettled(this.queries)
-    await this.level.close()
-    if (this.isDamaged) await rm(this.path, { recursive: true, force: true })
+    await this.database.close()
+    if (this.isDamaged) await this.world.disk.remove(this.path)
   }
 
   /** Closes the state and deletes it. */
@@ -222,9 +220,9 @@ export class State implements AsyncDisposable {
 
   private async copyTo(directory: string): Promise<void> {
     await Promise.allSettled(this.queries)
-    await this.level.close()
+    await this.database.close()
     try {
-      await copyClosed(this.path, directory)
+      await this.world.disk.copyDatabase(this.path, directory)
     } finally {
       await this.reopen()
     }
@@ -234,10 +232,11 @@ export class State implements AsyncDisposable {
   private async reopen(): Promise<void> {
     for (let tries = 1; ; tries++)
       try {
-        return await this.level.open()
+        this.database = await this.world.disk.openDatabase(this.path)
+        return
       } catch (error) {
         if (errorCode(error) !== 'LEVEL_LOCKED' || tries === REOPEN_TRIES) throw openError(this.path, error)
-        await sleep(REOPEN_MS)
+        await sleep(this.world, REOPEN_MS)
       }
   }
 
@@ -248,9 +247,15 @@ export class State implements AsyncDisposable {
         retriable: true,
         fix: 'Retry in a moment: it restarts on this worker or another one.',
       })
-    const result = read()
+    const result = read().catch((error: unknown) => Promise.reject(this.failure('read', error)))
     this.queries.add(result)
     return result.finally(() => this.queries.delete(result))
+  }
+
+  /** An error that shows damage is retriable, because the state is deleted when it is closed. */
+  private failure(what: string, error: unknown): MillraceError {
+    this.isDamaged ||= errorCode(error) === 'LEVEL_CORRUPTION'
+    return stateError(this.path, what, error, this.isDamaged)
   }
 
   private range(store: string): { readonly gte: Buffer; readonly lt: Buffer } {
@@ -298,8 +303,7 @@ function decodeValue(bytes: Buffer): StoredValue {
 }
 
 function errorCode(error: unknown): string | undefined {
-  const { code } = ((error as Error).cause ?? error) as NodeJS.ErrnoException
-  return code
+  return (error as NodeJS.ErrnoException).code
 }
 
 function openError(path: string, cause: unknown): MillraceError {
@@ -312,26 +316,9 @@ function openError(path: string, cause: unknown): MillraceError {
 }
 
 function stateError(path: string, what: string, cause: unknown, retriable = false): MillraceError {
-  const reason = ((cause as Error).cause ?? cause) as Error
-  return new MillraceError('IO_FAILED', `The state in ${path} cannot be ${what}: ${reason.message}`, {
+  return new MillraceError('IO_FAILED', `The state in ${path} cannot be ${what}: ${errorMessage(cause)}`, {
     cause,
     retriable,
     fix: 'Check that the disk has free space and that this process can write to the directory. Then restart the worker: it resumes from the last commit.',
   })
-}
-
-/** The info logs of the current and the previous run, and the lock file. */
-const LEFT_OUT = /^(LOG|LOG\.old|LOCK)$/
-
-/** Copies a closed database into a new directory. SSTables are immutable and are hard-linked, so gigabytes take milliseconds. */
-async function copyClosed(from: string, to: string): Promise<void> {
-  await rm(to, { recursive: true, force: true })
-  await mkdir(to, { recursive: true })
-  const names = (await readdir(from)).filter((name) => !LEFT_OUT.test(name))
-  const transfer = (name: string): Promise<void> => {
-    const copy = (): Promise<void> => copyFile(join(from, name), join(to, name), constants.COPYFILE_FICLONE)
-    // Not all file systems support hard links.
-    return name.endsWith('.ldb') ? link(join(from, name), join(to, name)).catch(copy) : copy()
-  }
-  await Promise.all(names.map(transfer))
 }

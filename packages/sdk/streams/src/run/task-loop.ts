@@ -1,4 +1,3 @@
-import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { MillraceError } from '@millrace/base'
 import { type Client, type ConsumedRecord, partitionOfKey, type SentRecord } from '@millrace/client'
 import { changelogTopic, type SubTopology, type Topology, writerTasks } from '../graph/topology.ts'
@@ -18,9 +17,11 @@ import { offsetsToCommit, type Progress } from './progress.ts'
 import type { State } from './state.ts'
 import { type PartitionCounts, countTasks } from './topics.ts'
 import { WrittenTopics } from './written-topics.ts'
+import { nextTurn, sleep, type World } from './world.ts'
 
 /** What the tasks of a worker share. */
 export interface TaskDeps {
+  readonly world: World
   readonly client: Client
   readonly topology: Topology
   readonly counts: PartitionCounts
@@ -93,16 +94,23 @@ export class TaskLoop implements Disposable {
   private hasProcessed = false
   /** No timer fires while a commit waits for asynchronous steps, or there might always be another row in them. */
   private isSettling = false
-  private committedAt = performance.now()
+  private committedAt: number
   /** The first commit also purges, so that a worker that restarts often leaves nothing behind. */
   private purgedAt = -Infinity
 
   private constructor(deps: LoopDeps, timerKeys: ReadonlyMap<string, readonly Uint8Array[]>) {
-    const { client, topology, subTopology, partition, progress, idleMs, settings } = deps
+    const { topology, subTopology, partition, progress, idleMs, settings } = deps
     this.deps = deps
-    const written = (this.written = deps.written ?? new WrittenTopics(client, [], settings.log))
-    this.markers = new MarkerWriter(deps.counts, written)
-    this.failures = new Failures({ subTopology, settings, written, send: (record) => this.send(record) })
+    this.committedAt = deps.world.now()
+    const written = (this.written = deps.written ?? new WrittenTopics(deps, [], settings.log))
+    this.markers = new MarkerWriter(deps.world, deps.counts, written)
+    this.failures = new Failures({
+      world: deps.world,
+      subTopology,
+      settings,
+      written,
+      send: (record) => this.send(record),
+    })
     this.changelogs = new Map(subTopology.stores.map((store) => [changelogTopic(topology.name, store), store.name]))
     this.prepare = preparation(subTopology.sources)
     this.pollMs = subTopology.sinks.some(({ role }) => role === 'repartition') ? REPARTITION_POLL_MS : POLL_INTERVAL_MS
@@ -124,7 +132,7 @@ export class TaskLoop implements Disposable {
       checksState: written.checksState,
       times: progress.times,
     })
-    this.inputs = new Inputs(client, progress.offsets, idleMs / 2, settings.clock)
+    this.inputs = new Inputs(deps, progress.offsets, idleMs / 2)
     this.committed = JSON.stringify(progress.offsets)
     this.unchecked = progress.unchecked
   }
@@ -162,7 +170,7 @@ export class TaskLoop implements Disposable {
         this.advance()
         const isBusy = await this.process()
         if (this.isDue) await this.commit()
-        if ((isBusy || task.hasDue) && !task.pending.isFull) await nextTurn()
+        if ((isBusy || task.hasDue) && !task.pending.isFull) await nextTurn(this.deps.world)
         else await inputs.wait(this.pauseMs)
       }
       if (!dropped.aborted) await this.commit()
@@ -191,17 +199,17 @@ export class TaskLoop implements Disposable {
   /** Begins a turn. */
   private advance(): void {
     const { inputs } = this
-    this.turnEndsAt = performance.now() + TURN_MS
+    this.turnEndsAt = this.deps.world.now() + TURN_MS
     this.task.advance(inputs.clock(), inputs.unread, this.wallClock)
   }
 
   private get wallClock(): number {
-    return (this.deps.settings.clock ?? Date).now()
+    return this.deps.settings.clock?.now() ?? this.deps.world.wallMs()
   }
 
   private get isDue(): boolean {
     return (
-      performance.now() - this.committedAt >= this.commitMs ||
+      this.deps.world.now() - this.committedAt >= this.commitMs ||
       this.records.length >= RECORDS_IN_COMMIT ||
       this.bytes >= BYTES_IN_COMMIT
     )
@@ -215,7 +223,7 @@ export class TaskLoop implements Disposable {
   }
 
   private get pauseMs(): number {
-    const untilCommit = this.committedAt + this.commitMs - performance.now()
+    const untilCommit = this.committedAt + this.commitMs - this.deps.world.now()
     return Math.max(MIN_PAUSE_MS, Math.min(untilCommit, this.task.wakeAt() - this.inputs.clock()))
   }
 
@@ -223,8 +231,8 @@ export class TaskLoop implements Disposable {
   private async process(): Promise<boolean> {
     const { client, topology } = this.deps
     // Timers that have used up the turn must not starve the records.
-    this.turnEndsAt = performance.now() + TURN_MS
-    for (let count = 0; count < RECORDS_PER_TURN && performance.now() < this.turnEndsAt; count++) {
+    this.turnEndsAt = this.deps.world.now() + TURN_MS
+    for (let count = 0; count < RECORDS_PER_TURN && this.deps.world.now() < this.turnEndsAt; count++) {
       if (this.task.hasDue || this.task.pending.isFull) return true
       const heads = this.inputs.heads()
       if (this.prepare !== null) for (const head of heads) await this.prepare(head)
@@ -250,20 +258,21 @@ export class TaskLoop implements Disposable {
     for (const { topic, marker } of task.takeMarkers()) this.markers.add(this.records, topic, marker)
     const { offsets } = inputs
     const position = JSON.stringify(offsets)
-    this.committedAt = performance.now()
+    this.committedAt = this.deps.world.now()
     this.hasProcessed = false
     if (this.records.length === 0 && changes.length === 0 && position === this.committed) {
       task.written()
       return deps.saveState()
     }
-    const completeAt = Date.now()
+    const completeAt = this.deps.world.wallMs()
     const { records } = this
     this.records = []
     this.bytes = 0
+    const progress = { ...deps.progress, unchecked: this.unchecked, offsets, times }
     const sent = await deps.outputs.commit({
       records,
       changes: this.changelogRecords(changes),
-      offsets: offsetsToCommit(deps.subTopology, { ...deps.progress, unchecked: this.unchecked, offsets, times }),
+      offsets: offsetsToCommit(deps.subTopology, progress, completeAt),
     })
     const byTopic = Object.fromEntries(offsets.map(({ topic, offset }) => [topic, offset]))
     const changelogs = this.changelogPositions(sent)
@@ -272,7 +281,7 @@ export class TaskLoop implements Disposable {
     this.written.committed()
     this.committed = position
     // On a busy cluster a commit takes long. Then there is still time for records until the next one.
-    this.committedAt = performance.now()
+    this.committedAt = this.deps.world.now()
     this.counts.commits++
     this.purge(offsets)
     await deps.saveState()
@@ -287,12 +296,12 @@ export class TaskLoop implements Disposable {
     const { ending, dropped, settings } = this.deps
     const settled = task.pending.settled().then(() => true)
     const ended = new AbortController()
-    let answered = { rows: task.pending.count, at: performance.now(), isEnding: ending.aborted }
+    let answered = { rows: task.pending.count, at: this.deps.world.now(), isEnding: ending.aborted }
     try {
-      while (!(await Promise.race([settled, sleep(CLOCK_MS, false, { signal: ended.signal })]))) {
+      while ((await Promise.race([settled, sleep(this.deps.world, CLOCK_MS, ended.signal)])) !== true) {
         this.advance()
         task.pending.waited(CLOCK_MS)
-        const [rows, now] = [task.pending.count, performance.now()]
+        const [rows, now] = [task.pending.count, this.deps.world.now()]
         if (rows !== answered.rows || ending.aborted !== answered.isEnding)
           answered = { rows, at: now, isEnding: ending.aborted }
         if (!dropped.aborted && now - answered.at < settings.closeTimeoutMs) continue
@@ -333,8 +342,8 @@ export class TaskLoop implements Disposable {
 
   /** Purges a repartition topic up to the committed offsets. It has no other consumers, and retains its records until they are deleted. */
   private purge(committed: readonly InputPosition[]): void {
-    if (performance.now() - this.purgedAt < PURGE_MS) return
-    this.purgedAt = performance.now()
+    if (this.deps.world.now() - this.purgedAt < PURGE_MS) return
+    this.purgedAt = this.deps.world.now()
     const { client, subTopology, settings } = this.deps
     const topics = new Set(subTopology.sources.flatMap(({ role, topic }) => (role === 'repartition' ? [topic] : [])))
     const deletions = committed
@@ -356,7 +365,7 @@ export class TaskLoop implements Disposable {
       limits: (topic) => this.written.limits(topic),
       now: () => this.inputs.now,
       answered: () => this.inputs.changed(),
-      mustPause: () => performance.now() >= this.turnEndsAt || this.task.pending.isFull,
+      mustPause: () => this.deps.world.now() >= this.turnEndsAt || this.task.pending.isFull,
       holdsTimers: () => this.isSettling || this.task.pending.isFull,
       warn: (message) => this.deps.settings.log.warn({ task: this.task.id }, message),
       failed: (error) => {

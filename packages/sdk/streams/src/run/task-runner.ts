@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { ErrorCode, exponentialBackoff, isRetriable } from '@millrace/base'
 import { findAuthorizationError, KafkaError, SendAllError, type WorkGroup } from '@millrace/client'
 import { type SubTopology, taskId } from '../graph/topology.ts'
@@ -20,6 +19,7 @@ import { openTaskState, type TaskState } from './task-state.ts'
 import { checkTask } from './task-version.ts'
 import { restoreLogger } from './worker-log.ts'
 import { writtenBy, WrittenTopics } from './written-topics.ts'
+import { sleep } from './world.ts'
 
 /** A task of this worker. */
 export interface TaskStatus {
@@ -70,10 +70,10 @@ export class TaskRunner {
   private readonly ended: Promise<void>
 
   constructor(deps: RunnerDeps) {
-    const { client, topology, subTopology, partition, settings } = deps
+    const { topology, subTopology, partition, settings } = deps
     this.deps = deps
     this.subTopology = subTopology
-    this.written = new WrittenTopics(client, writtenBy(subTopology, topology.name, settings), settings.log)
+    this.written = new WrittenTopics(deps, writtenBy(subTopology, topology.name, settings), settings.log)
     const id = taskId(subTopology, partition)
     this.status = { id, state: 'starting', recordsToRestore: 0, error: null }
     this.ended = this.run()
@@ -124,7 +124,7 @@ export class TaskRunner {
         // A task that the registry denies reaches the state `running` in each attempt.
         if (this.status.state === 'running' && denial === null) failures = 0
         this.status = { id, state: 'starting', recordsToRestore: 0, error }
-        await sleep(backoffMs(failures), undefined, { signal }).catch(() => undefined)
+        await sleep(this.deps.world, backoffMs(failures), signal)
       }
   }
 
@@ -136,7 +136,7 @@ export class TaskRunner {
   }
 
   private async attempt(): Promise<void> {
-    const { settings, topology, client, group, watch } = this.deps
+    const { settings, topology, client, watch } = this.deps
     const { id } = this.status
     this.restarting = new AbortController()
     this.dropping = new AbortController()
@@ -150,7 +150,7 @@ export class TaskRunner {
     const outputs =
       settings.guarantee === 'exactlyOnce'
         ? new ExactlyOnce(client, topology.name, id, batching)
-        : new AtLeastOnce(client, group, batching)
+        : new AtLeastOnce(this.deps, batching)
     try {
       // Fence first, so that no other worker changes what is read next.
       await outputs.begin()
@@ -168,12 +168,12 @@ export class TaskRunner {
 
   /** Adds the processed offsets to each commit, after its changes. What was computed before a restore of the cluster is not committed after it. */
   private withProcessedOffsets(outputs: Outputs, { states }: Resumption): Pick<Outputs, 'commit'> {
-    const { topology, watch } = this.deps
+    const { world, topology, watch } = this.deps
     const commit: Outputs['commit'] = async ({ records, changes, offsets }) => {
       await watch.verify(CHECKED_MS)
       this.dropping.signal.throwIfAborted()
       const copies = states === null ? [] : offsets.map((one) => ({ ...one, states: states.get(one.topic) ?? [] }))
-      const last = copies.map((copy) => processedRecord(topology.name, copy))
+      const last = copies.map((copy) => processedRecord(topology.name, copy, world.wallMs()))
       return outputs.commit({ records, changes: [...changes, last], offsets })
     }
     return { commit }
@@ -191,11 +191,11 @@ export class TaskRunner {
   }
 
   private async runWith({ state, snapshots }: TaskState, given: Outputs, batchBytes: number): Promise<void> {
-    const { client, topology, subTopology, partition, settings, version, history } = this.deps
+    const { world, client, topology, subTopology, partition, settings, version, history } = this.deps
     const { signal } = this.ending
     const { log, onOutOfRange } = settings
     const isTransactional = settings.guarantee === 'exactlyOnce'
-    const task = { client, topology, subTopology, partition, state }
+    const task = { world, client, topology, subTopology, partition, state }
     const { gracePeriods, committed } = await checkTask(this.deps, (other) => this.fence(other))
     const { position } = state
     const facts = await readResumeFacts(client, { ...task, committed, position, since: history.since, onOutOfRange })
@@ -204,7 +204,7 @@ export class TaskRunner {
     const outputs = this.withProcessedOffsets(given, found)
     const offsets = new Map(found.offsets.map(({ topic, offset }) => [topic, offset]))
     const restoreContext = { ...task, logs: facts.logs, isTransactional, offsets, storeStarts: found.storeStarts }
-    const logProgress = restoreLogger(log, this.status.id, 'records')
+    const logProgress = restoreLogger({ world, log }, this.status.id, 'records')
     await restore({
       ...restoreContext,
       signal,
@@ -219,7 +219,11 @@ export class TaskRunner {
     // And if they have expired, the next owner of the task must not depend on this disk. Nor must the next version, which may read only a new input.
     const mustCommit = (!isTransactional && found.states !== null) || found.offsets.some(({ offset }) => offset > 0)
     if (mustCommit && found.isCommitMissing === true)
-      await outputs.commit({ records: [], changes: [], offsets: offsetsToCommit(subTopology, progress) })
+      await outputs.commit({
+        records: [],
+        changes: [],
+        offsets: offsetsToCommit(subTopology, progress, world.wallMs()),
+      })
     void snapshots?.begin()
     const hasAll = (): Promise<boolean> => isComplete({ ...restoreContext, storeStarts })
     const saveState = async (): Promise<void> => {

@@ -6,8 +6,10 @@ import type { RunSettings } from './options.ts'
 import { isTooOld } from './restore.ts'
 import { Snapshots } from './snapshots.ts'
 import { State, type StatePosition } from './state.ts'
+import type { World } from './world.ts'
 
 export interface TaskStateDeps extends TaskScope {
+  readonly world: World
   readonly client: Client
   readonly settings: RunSettings
   /** The name of the task. */
@@ -28,11 +30,11 @@ export function resolveStateDir({ stateDir }: RunSettings, application: string):
 
 /** Opens the state of a task. Without local state, or with one from before a restore of the cluster, it starts from the latest snapshot. */
 export async function openTaskState(deps: TaskStateDeps): Promise<TaskState> {
-  const { topology, settings, id, signal, subTopology } = deps
+  const { world, topology, settings, id, signal, subTopology } = deps
   const { log } = settings
   const hasSnapshots = settings.snapshots !== null && subTopology.stores.length > 0
   const snapshots = hasSnapshots
-    ? new Snapshots({ ...settings.snapshots, directory: `${topology.name}/${id}`, log, signal })
+    ? new Snapshots({ ...settings.snapshots, world, directory: `${topology.name}/${id}`, log, signal })
     : null
   const topics = await describeLogs(deps.client, deps)
   const restores = restoreCounts(topics)
@@ -40,10 +42,12 @@ export async function openTaskState(deps: TaskStateDeps): Promise<TaskState> {
   // The changelogs must still have all changes that came after a snapshot.
   const isUsable = (position: StatePosition): boolean =>
     changelogs.every(({ name, topicId }) => (position.topicIds[name] ?? topicId) === topicId) &&
-    !isTooOld(position.completeAt, Date.now()) &&
+    !isTooOld(position.completeAt, world.wallMs()) &&
     !predatesRestore(position, restores)
   const open = (): Promise<State> =>
-    State.open(join(resolveStateDir(settings, topology.name), id), async (path) => snapshots?.restore(path, isUsable))
+    State.open({ world, log }, join(resolveStateDir(settings, topology.name), id), async (path) =>
+      snapshots?.restore(path, isUsable),
+    )
   let state = await open()
   if (predatesRestore(state.position, restores)) {
     log.warn({ task: id }, 'the cluster was restored from a backup, so the local state is rebuilt')

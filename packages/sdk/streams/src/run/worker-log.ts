@@ -1,5 +1,6 @@
 import type { LogFields, Logger } from '@millrace/base'
 import { findAuthorizationError } from '@millrace/client'
+import type { World } from './world.ts'
 
 /** How often a warning of one kind is repeated. */
 const REPEAT_MS = 30_000
@@ -12,11 +13,13 @@ const ignore = (): void => undefined
 export class WarningLog implements Logger {
   readonly debug = ignore
   readonly info = ignore
+  private readonly world: World
   private readonly application: string
   /** By kind of warning, oldest first. */
   private readonly emitted = new Map<string, { readonly atMs: number; repeats: number }>()
 
-  constructor(application: string) {
+  constructor(world: World, application: string) {
+    this.world = world
     this.application = application
   }
 
@@ -46,7 +49,7 @@ export class WarningLog implements Logger {
 
   /** The number of repeats since the last warning of this kind; null if this one must not be emitted. */
   private admit(kind: string): number | null {
-    const now = performance.now()
+    const now = this.world.now()
     const last = this.emitted.get(kind)
     if (last !== undefined && now - last.atMs < REPEAT_MS) {
       last.repeats++
@@ -81,13 +84,17 @@ export function withReasons(log: Logger): Logger {
 const PROGRESS_INTERVAL_MS = 10_000
 
 /** Logs the completion of a restore, and its progress if it takes long. Returns the function that reports how much is left to read. */
-export function restoreLogger(log: Logger, task: string, unit: 'records' | 'bytes'): (left: number) => void {
-  const startedAt = performance.now()
+export function restoreLogger(
+  { world, log }: { readonly world: World; readonly log: Logger },
+  task: string,
+  unit: 'records' | 'bytes',
+): (left: number) => void {
+  const startedAt = world.now()
   let loggedAt = startedAt
   let total = 0
   return (left) => {
     total = Math.max(total, left)
-    const now = performance.now()
+    const now = world.now()
     const seconds = Math.round((now - startedAt) / 1000)
     if (left === 0 && total > 0) {
       log.info({ task, [unit]: total, seconds }, 'state restored')

@@ -1,5 +1,6 @@
 import type { StoreSpec } from '../task/store.ts'
-import { type KeyRange, paginate, type StateEntry } from './state.ts'
+import { paginate, type StateEntry } from './state.ts'
+import type { KeyRange } from './world.ts'
 
 /** The range of a query. All bounds are inclusive and optional. */
 export interface StoreRange<K> {

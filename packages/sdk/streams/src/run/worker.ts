@@ -1,4 +1,3 @@
-import { mkdir } from 'node:fs/promises'
 import { ErrorCode, MillraceError, isRetriable } from '@millrace/base'
 import { KafkaError, type WorkGroup, type WorkPart, AuthorizationError, findAuthorizationError } from '@millrace/client'
 import { subTopologyName, type SubTopology, type Topology } from '../graph/topology.ts'
@@ -19,14 +18,19 @@ import { TaskRunner, type TaskStatus } from './task-runner.ts'
 import { resolveStateDir } from './task-state.ts'
 import { checkTableAccess, completeConfigs, prepareTopics, taskIds } from './topics.ts'
 import type { WorkerStore } from './worker-store.ts'
+import type { World } from './world.ts'
 
 type WorkerDeps = Omit<TaskDeps, 'global' | 'counts'> &
   Versions &
   ClientHandle & { readonly counts: Map<string, number> }
 
 /** Starts a worker of an application. See `app.run`. */
-export async function startWorker(given: Topology, idleMs: number, options: RunOptions): Promise<Worker> {
-  const settings = runSettings(options, given.name)
+export async function startWorker(
+  world: World,
+  { topology: given, idleMs }: Pick<TaskDeps, 'topology' | 'idleMs'>,
+  options: RunOptions,
+): Promise<Worker> {
+  const settings = runSettings(world, options, given.name)
   const { client, release } = openClient(settings.connection, given.name)
   let worker: Worker | null = null
   try {
@@ -37,9 +41,9 @@ export async function startWorker(given: Topology, idleMs: number, options: RunO
     await completeConfigs(client, given, settings.log)
     await checkTableAccess(client, given, settings.log)
     const directory = resolveStateDir(settings, given.name)
-    await mkdir(directory, { recursive: true })
-    const copies = await StateCleaner.open(directory, settings.log)
-    worker = new Worker({ ...versions, client, release, counts, settings, idleMs }, copies)
+    await world.disk.mkdir(directory)
+    const copies = await StateCleaner.open({ world, log: settings.log }, directory)
+    worker = new Worker({ ...versions, world, client, release, counts, settings, idleMs }, copies)
     await worker.join()
     return worker
   } catch (error) {
@@ -70,7 +74,7 @@ export class Worker implements AsyncDisposable {
   /** @internal */
   constructor(deps: WorkerDeps, copies: StateCleaner) {
     this.deps = deps
-    const { client, topology, version, history, counts, settings } = deps
+    const { world, client, topology, version, history, counts, settings } = deps
     const { address, standbys } = settings
     this.copies = copies
     this.standbys = new Standbys({ copies, create: (task) => this.createStandby(task) })
@@ -85,6 +89,7 @@ export class Worker implements AsyncDisposable {
       pause: () => void this.restartTasks(),
     })
     this.members = new Members({
+      world,
       address,
       version,
       rollout: () => this.rollout.data(),
@@ -94,6 +99,7 @@ export class Worker implements AsyncDisposable {
       copies: () => this.changes,
     })
     this.queries = new Queries({
+      world,
       topology,
       counts,
       members: this.members,
@@ -103,6 +109,7 @@ export class Worker implements AsyncDisposable {
       timeoutMs: settings.queryTimeoutMs,
     })
     this.watch = new InputWatch({
+      world,
       client,
       partitionCount: (topic) =>
         Math.min(counts.get(topic) ?? Infinity, this.globals?.partitionCount(topic) ?? Infinity),

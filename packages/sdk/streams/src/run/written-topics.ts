@@ -14,6 +14,7 @@ import { UnstorableError } from '../task/store.ts'
 import { batchBytes, NO_LIMITS, RefusedError, type TopicLimits } from '../task/topic-limits.ts'
 import type { RunSettings } from './options.ts'
 import { type Refused, RefusedCommit } from './outputs.ts'
+import type { World } from './world.ts'
 
 /** The default of a producer. */
 const BATCH_BYTES = 900_000
@@ -40,6 +41,7 @@ export function writtenBy(
 export class WrittenTopics {
   /** As in `TaskOptions`. It takes time, so it is enabled after the first commit with a value that could not be stored. */
   checksState = false
+  private readonly world: World
   private readonly client: Pick<Client, 'admin'>
   private readonly topics: readonly string[]
   private readonly log: Logger
@@ -49,7 +51,12 @@ export class WrittenTopics {
   private learnedBatchBytes = BATCH_BYTES
   private learnedAt = -Infinity
 
-  constructor(client: Pick<Client, 'admin'>, topics: readonly string[], log: Logger) {
+  constructor(
+    { world, client }: { readonly world: World; readonly client: Pick<Client, 'admin'> },
+    topics: readonly string[],
+    log: Logger,
+  ) {
+    this.world = world
     this.log = log
     this.client = client
     this.topics = topics
@@ -97,7 +104,7 @@ export class WrittenTopics {
   }
 
   committed(): void {
-    if (performance.now() - this.learnedAt < LEARNED_MS) return
+    if (this.world.now() - this.learnedAt < LEARNED_MS) return
     this.learned.clear()
     this.learnedBatchBytes = BATCH_BYTES
   }
@@ -110,7 +117,7 @@ export class WrittenTopics {
     if (error instanceof SendAllError && error.outcomes.some(isAborted) && !error.outcomes.some(endsTransaction)) {
       // This is all that a transaction reports about a batch that was too large.
       this.learnedBatchBytes = this.maxBatchBytes / 4
-      this.learnedAt = performance.now()
+      this.learnedAt = this.world.now()
     }
     if (!isUnstorable && !isRefused) return false
     if (isUnstorable && !this.checksState) return (this.checksState = true)
@@ -131,12 +138,14 @@ export class WrittenTopics {
       const { beforeMs } = this.settings.get(topic) ?? NO_LIMITS
       // It became too old in flight, and so would the next records of a backlog in each attempt.
       const margin =
-        timestamp < Date.now() - beforeMs ? { beforeMs: beforeMs - Math.min(TRANSIT_MARGIN_MS, beforeMs / 2) } : {}
+        timestamp < this.world.wallMs() - beforeMs
+          ? { beforeMs: beforeMs - Math.min(TRANSIT_MARGIN_MS, beforeMs / 2) }
+          : {}
       change = { ...margin, refusedTimes: new Set(known.refusedTimes).add(timestamp) }
     }
     if (change === null) return false
     this.learned.set(topic, { ...known, ...change })
-    this.learnedAt = performance.now()
+    this.learnedAt = this.world.now()
     return true
   }
 }

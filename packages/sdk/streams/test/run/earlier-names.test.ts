@@ -2,6 +2,7 @@ import { tmpdir } from 'node:os'
 import { inflateRawSync } from 'node:zlib'
 import type { Incompatibility, Refusal } from '@millrace/streams'
 import { expect, expectTypeOf, it } from 'vitest'
+import { PROCESS } from '../../src/run/process-world.ts'
 import { Members } from '../../src/run/members.ts'
 import { encodeMetadata, readCommitMetadata } from '../../src/run/offset-metadata.ts'
 
@@ -16,6 +17,7 @@ it('a commit stores the changelog start offsets under the name that all releases
 it('workers exchange their state directory under the name that all releases read', () => {
   const rollout = () => ({ sharesTasksFrom: 0, tasksOf: {}, hasYielded: false })
   const members = new Members({
+    world: PROCESS,
     address: '',
     version: 1,
     directory: tmpdir(),

@@ -1,11 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createTestCluster } from '@millrace/testing'
 import { expect, it, vi } from 'vitest'
+import { PROCESS } from '../../src/run/process-world.ts'
 import { Inputs } from '../../src/run/inputs.ts'
+
+const DEPS = { world: PROCESS, settings: { clock: null } }
 
 it('the clock of a task stands still while nobody knows whether its inputs are silent', async () => {
   await using cluster = await createTestCluster({ topics: { lines: {} } })
-  const inputs = new Inputs(cluster.client, [{ topic: 'lines', partition: 0, offset: 0 }], 200)
+  const inputs = new Inputs({ ...DEPS, client: cluster.client }, [{ topic: 'lines', partition: 0, offset: 0 }], 200)
   const behindMs = (): number => Date.now() - inputs.clock()
   await expect.poll(behindMs).toBeLessThan(10)
   cluster.kill(1)
@@ -18,7 +21,7 @@ it('the clock of a task stands still while nobody knows whether its inputs are s
 
 it('the clock of a task does not jump when that of the machine is corrected', async () => {
   await using cluster = await createTestCluster({ topics: { lines: {} } })
-  const inputs = new Inputs(cluster.client, [{ topic: 'lines', partition: 0, offset: 0 }], 60_000)
+  const inputs = new Inputs({ ...DEPS, client: cluster.client }, [{ topic: 'lines', partition: 0, offset: 0 }], 60_000)
   const before = inputs.clock()
   const now = Date.now
   const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + 3_600_000)
@@ -36,7 +39,7 @@ it('waits for an open transaction long after another one was aborted', async () 
   await cluster.send('orders', [{ value: 'order' }])
   await using producer = cluster.client.producer({ transactionalId: 'prices' })
   const partitions = ['orders', 'prices'].map((topic) => ({ topic, partition: 0, offset: 0 }))
-  const inputs = new Inputs(cluster.client, partitions, 60_000)
+  const inputs = new Inputs({ ...DEPS, client: cluster.client }, partitions, 60_000)
   const now = performance.now.bind(performance)
   let skippedMs = 0
   using _ = vi.spyOn(performance, 'now').mockImplementation(() => now() + skippedMs)

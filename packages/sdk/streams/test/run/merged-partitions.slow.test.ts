@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest'
+import { PROCESS } from '../../src/run/process-world.ts'
 import { readMerged } from '../../src/run/merged-partitions.ts'
 import { startCluster } from './workers.ts'
 
@@ -14,7 +15,8 @@ it('merges partitions by timestamp, in batches whose size does not grow with the
 
   const backlogs = Array.from({ length: partitions }, (_, partition) => ({ assignment: { topic, partition }, end }))
   const batches = []
-  for await (const batch of readMerged(client, backlogs, new AbortController().signal)) batches.push(batch)
+  for await (const batch of readMerged({ world: PROCESS, client }, backlogs, new AbortController().signal))
+    batches.push(batch)
 
   expect(batches.flat().map(({ timestamp }) => timestamp)).toEqual(times)
   expect(Math.max(...batches.map(({ length }) => length))).toBeLessThanOrEqual(10_000)

@@ -23,10 +23,14 @@ it.each([3, 400, 3000])('a task behind %i quiet partitions commits how far they 
     return [`0_${partition}`, [time, time + 10_000 + ((partition * 31) % 200)]] as const
   })
   const times: ChannelTimes = { '': [start, null], ...Object.fromEntries(channels) }
-  const [offset] = offsetsToCommit(subTopology, {
-    offsets: [{ topic, partition: 0, offset: 1 }],
-    times: { [name]: times },
-  })
+  const [offset] = offsetsToCommit(
+    subTopology,
+    {
+      offsets: [{ topic, partition: 0, offset: 1 }],
+      times: { [name]: times },
+    },
+    1,
+  )
   expect(offset?.metadata?.length).toBeLessThanOrEqual(MAX_METADATA)
   const committed = [{ topic, partition: 0, offset: 1, leaderEpoch: -1, metadata: offset?.metadata ?? '' }]
   const found = committedState(subTopology, 0, committed).times[name]
@@ -42,7 +46,7 @@ it('a task finds where its stores begin, although the program does not read the 
   const [before, after] = [partOf(['orders', 'refunds']), partOf(['refunds'])]
   const startOffsets = startOffsetsById(before, { all: 7 })
   const offsetOf = (topic: string, known: { startOffsets?: ChangelogStartOffsets }) =>
-    offsetsToCommit(before, { offsets: [{ topic, partition: 0, offset: 1 }], times: {}, ...known }).map((one) => ({
+    offsetsToCommit(before, { offsets: [{ topic, partition: 0, offset: 1 }], times: {}, ...known }, 1).map((one) => ({
       leaderEpoch: -1,
       metadata: '',
       ...one,

@@ -2,10 +2,10 @@ import { join } from 'node:path'
 import type { NewOffset } from '@millrace/client'
 import { streams } from '@millrace/streams'
 import { expect, it } from 'vitest'
+import { PROCESS } from '../../src/run/process-world.ts'
 import { runSettings } from '../../src/run/options.ts'
-import { State } from '../../src/run/state.ts'
 import { TaskLoop } from '../../src/run/task-loop.ts'
-import { startCluster, stateFolder } from './workers.ts'
+import { openState, startCluster, stateFolder } from './workers.ts'
 
 const TOPIC = 'app-between-repartition'
 
@@ -22,17 +22,18 @@ it('deletes records between two parts only as far as the group has passed them',
   const subTopology = topology.parts.find(({ sources }) => sources.some(({ topic }) => topic === TOPIC))
   if (subTopology === undefined) throw new Error(`no part reads ${TOPIC}`)
   const stateDir = await stateFolder()
-  await using state = await State.open(join(stateDir, 'task'))
+  await using state = await openState(join(stateDir, 'task'))
   const ending = new AbortController()
   const commits: (readonly NewOffset[])[] = []
   using loop: TaskLoop = await TaskLoop.create({
+    world: PROCESS,
     client,
     topology,
     subTopology,
     partition: 0,
     counts: new Map([['in', 1]]),
     gracePeriods: {},
-    settings: runSettings({ client, stateDir, commitInterval: 1 }, 'app'),
+    settings: runSettings(PROCESS, { client, stateDir, commitInterval: 1 }, 'app'),
     idleMs: app.idleMs,
     state,
     progress: {

@@ -3,8 +3,7 @@ import { json } from '@millrace/client'
 import { type App, count, type Stream, streams, sum } from '@millrace/streams'
 import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
-import { State } from '../../src/run/state.ts'
-import { startCluster, startWorker, stateFolder } from './workers.ts'
+import { openState, startCluster, startWorker, stateFolder } from './workers.ts'
 
 const HOUR = 3_600_000
 
@@ -168,7 +167,7 @@ it('entries go on when their task starts again, and reject when it has moved awa
 it('a query for a task that cannot start ends after its timeout, or with the worker', async () => {
   await using cluster = await startCluster({ topics: { events: {} } })
   const stateDir = await stateFolder()
-  await using _lock = await State.open(join(stateDir, 'counts', 'events-0'))
+  await using _lock = await openState(join(stateDir, 'counts', 'events-0'))
   await using hasty = await startWorker(cluster, counts(), { stateDir, queryTimeout: '40ms' })
   await expect.poll(() => hasty.tasks[0]?.error ?? null).not.toBeNull()
   const late = { message: expect.stringMatching(/events-0 .* is starting.* 40ms.* in use/), retriable: true }

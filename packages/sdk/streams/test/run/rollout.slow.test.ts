@@ -3,6 +3,7 @@ import { type Client, json } from '@millrace/client'
 import { type App, count, type Duration, type Stream, streams, type Worker } from '@millrace/streams'
 import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
+import { PROCESS } from '../../src/run/process-world.ts'
 import type { Topology } from '../../src/graph/topology.ts'
 import { runSettings } from '../../src/run/options.ts'
 import { checkTopology, type Versions } from '../../src/run/stored-topology.ts'
@@ -39,7 +40,7 @@ it('an old version does not replace a newer one while nobody can tell whether th
     app.stream('orders').to(topic)
     return app.topology()
   }
-  const settings = runSettings({ client, stateDir: await stateFolder() }, 'shop')
+  const settings = runSettings(PROCESS, { client, stateDir: await stateFolder() }, 'shop')
   const check = (topic: string, from: Client = client): Promise<Versions> =>
     checkTopology(from, version(topic), settings)
   await check('old')

@@ -3,12 +3,13 @@ import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { SnapshotStorage } from '@millrace/streams'
 import { describe, expect, it, vi } from 'vitest'
+import { PROCESS } from '../../src/run/process-world.ts'
 import { DirectoryStorage } from '../../src/run/snapshot-storage.ts'
 import { Snapshots } from '../../src/run/snapshots.ts'
-import { State } from '../../src/run/state.ts'
+import type { State } from '../../src/run/state.ts'
 import { storageContract } from './storage-contract.ts'
 import { LOG } from './application.ts'
-import { stateFolder } from './workers.ts'
+import { openState, stateFolder } from './workers.ts'
 
 describe('snapshots in a directory', () => {
   storageContract(async () => new DirectoryStorage(await stateFolder()))
@@ -17,7 +18,7 @@ describe('snapshots in a directory', () => {
 const complete = async (): Promise<boolean> => true
 
 function snapshotsIn(storage: SnapshotStorage, signal = new AbortController().signal): Snapshots {
-  return new Snapshots({ storage, directory: 'app/task', everyMs: 1_000, log: LOG, signal })
+  return new Snapshots({ world: PROCESS, storage, directory: 'app/task', everyMs: 1_000, log: LOG, signal })
 }
 
 const VALUE_BYTES = 4000
@@ -57,7 +58,7 @@ async function save(storage: SnapshotStorage, state: State): Promise<void> {
 it('a state on another disk begins with the newest snapshot, and a table is uploaded once', async () => {
   const [directory, other] = [await stateFolder(), await stateFolder()]
   const storage = new DirectoryStorage(await stateFolder())
-  await using state = await State.open(join(directory, 'task'))
+  await using state = await openState(join(directory, 'task'))
   await fill(state, 0, 3000)
   await save(storage, state)
   const first = await storage.list('app/task/files')
@@ -68,7 +69,7 @@ it('a state on another disk begins with the newest snapshot, and a table is uplo
   expect(second.filter((name) => first.includes(name)).length).toBeGreaterThan(2)
   // What came after the snapshot is not in it.
   await fill(state, 3100, 3200)
-  await using copy = await State.open(join(other, 'task'), (path) => snapshotsIn(storage).restore(path, () => true))
+  await using copy = await openState(join(other, 'task'), (path) => snapshotsIn(storage).restore(path, () => true))
   expect(await contentOf(copy)).toEqual([3100, 3100, 3099])
   expect(await contentOf(state)).toEqual([3200, 3200, 3199])
   expect((await readdir(directory)).toSorted()).toEqual(['task'])
@@ -77,14 +78,14 @@ it('a state on another disk begins with the newest snapshot, and a table is uplo
 it('takes an older snapshot if an object of the newest is missing, and none if all are useless', async () => {
   const directory = await stateFolder()
   const storage = new DirectoryStorage(await stateFolder())
-  await using state = await State.open(join(directory, 'task'))
+  await using state = await openState(join(directory, 'task'))
   await fill(state, 0, 1000)
   await save(storage, state)
   const old = await storage.list('app/task/files')
   await fill(state, 1000, 2000)
   await save(storage, state)
   await storage.delete((await storage.list('app/task/files')).filter((name) => !old.includes(name)))
-  await using copy = await State.open(join(directory, 'copy'), (path) => snapshotsIn(storage).restore(path, () => true))
+  await using copy = await openState(join(directory, 'copy'), (path) => snapshotsIn(storage).restore(path, () => true))
   expect(await contentOf(copy)).toEqual([1000, 1000, 999])
   await snapshotsIn(storage).restore(join(directory, 'none'), () => false)
   expect(existsSync(join(directory, 'none'))).toBe(false)
@@ -93,7 +94,7 @@ it('takes an older snapshot if an object of the newest is missing, and none if a
 it('an upload or a download that ends in the middle leaves nothing that looks whole', async () => {
   const directory = await stateFolder()
   const inner = new DirectoryStorage(await stateFolder())
-  await using state = await State.open(join(directory, 'task'))
+  await using state = await openState(join(directory, 'task'))
   await fill(state, 0, 3000)
   let calls = 0
   const failing = (call: 'get' | 'put', after: number): SnapshotStorage => {
@@ -114,7 +115,7 @@ it('an upload or a download that ends in the middle leaves nothing that looks wh
   const path = join(directory, 'copy')
   await snapshotsIn(failing('get', 3)).restore(path, () => true)
   expect(existsSync(path)).toBe(false)
-  await using copy = await State.open(path, (wanted) => snapshotsIn(inner).restore(wanted, () => true))
+  await using copy = await openState(path, (wanted) => snapshotsIn(inner).restore(wanted, () => true))
   expect(await contentOf(copy)).toEqual([3000, 3000, 2999])
 })
 
@@ -125,12 +126,12 @@ it('old snapshots are deleted with the objects that only they have', async () =>
   for (let round = 1; round <= 4; round++) {
     // Another database has other tables.
     await rm(path, { recursive: true, force: true })
-    await using state = await State.open(path)
+    await using state = await openState(path)
     await fill(state, 0, 1000 * round)
     await save(storage, state)
   }
   expect(await storage.list('app/task/manifests')).toHaveLength(2)
-  await using copy = await State.open(join(directory, 'copy'), (wanted) =>
+  await using copy = await openState(join(directory, 'copy'), (wanted) =>
     snapshotsIn(storage).restore(wanted, () => true),
   )
   expect(await contentOf(copy)).toEqual([4000, 4000, 3999])
@@ -140,7 +141,7 @@ it('old snapshots are deleted with the objects that only they have', async () =>
 
 it('a worker that lacks changes makes no snapshot', async () => {
   const storage = new DirectoryStorage(await stateFolder())
-  await using state = await State.open(join(await stateFolder(), 'task'))
+  await using state = await openState(join(await stateFolder(), 'task'))
   const snapshots = snapshotsIn(storage)
   await snapshots.take(state, async () => false)
   await snapshots.close()
@@ -149,7 +150,7 @@ it('a worker that lacks changes makes no snapshot', async () => {
 
 it('queries wait while the state is copied', async () => {
   const directory = await stateFolder()
-  await using state = await State.open(join(directory, 'task'))
+  await using state = await openState(join(directory, 'task'))
   await fill(state, 0, 1000)
   const copying = state.checkpoint(join(directory, 'copy'))
   const reads = Promise.all([state.entries('values', { limit: 2000 }), state.sizes(['values'])])
@@ -161,7 +162,7 @@ it('queries wait while the state is copied', async () => {
 
 it('a new worker begins with the newest snapshot, also after the clock of one was a day ahead', async () => {
   const storage = new DirectoryStorage(await stateFolder())
-  await using state = await State.open(join(await stateFolder(), 'task'))
+  await using state = await openState(join(await stateFolder(), 'task'))
   const save = async (count: number): Promise<void> => {
     const value = Buffer.from(String(count))
     await state.write([{ store: 'values', key: Buffer.from('count'), value, timestamp: 0 }], {
@@ -180,7 +181,7 @@ it('a new worker begins with the newest snapshot, also after the clock of one wa
 
   const path = join(await stateFolder(), 'task')
   await snapshotsIn(storage).restore(path, () => true)
-  await using restored = await State.open(path)
+  await using restored = await openState(path)
   expect(Buffer.from(restored.get('values', Buffer.from('count'))?.value ?? '').toString()).toBe('3')
   const next = snapshotsIn(storage)
   await next.begin()

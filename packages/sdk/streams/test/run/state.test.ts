@@ -1,12 +1,11 @@
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { State } from '../../src/run/state.ts'
-import { stateFolder } from './workers.ts'
+import { openState, stateFolder } from './workers.ts'
 
 const keyOf = (at: number): Buffer => Buffer.from([at])
 
 it('the pages of a range have each of its entries once, in both directions', async () => {
-  await using state = await State.open(join(await stateFolder(), 'task'))
+  await using state = await openState(join(await stateFolder(), 'task'))
   const all = Array.from({ length: 20 }, (_, at) => at)
   const changes = ['before', 'own', 'z'].flatMap((store) =>
     all.map((at) => ({ store, key: keyOf(at), value: keyOf(at), timestamp: 0 })),
@@ -28,7 +27,7 @@ it('the pages of a range have each of its entries once, in both directions', asy
 })
 
 it('a query that goes on after the task has ended here can be repeated', async () => {
-  const state = await State.open(join(await stateFolder(), 'task'))
+  const state = await openState(join(await stateFolder(), 'task'))
   const changes = [1, 2].map((at) => ({ store: 'own', key: keyOf(at), value: keyOf(at), timestamp: 0 }))
   await state.write(changes, {})
   const pages = state.pages('own', { limit: 1 })

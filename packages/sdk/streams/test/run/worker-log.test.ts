@@ -1,5 +1,6 @@
 import { AuthorizationError, BatchError, TimeoutError } from '@millrace/client'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { PROCESS } from '../../src/run/process-world.ts'
 import { WarningLog, withReasons } from '../../src/run/worker-log.ts'
 import { LOG } from './application.ts'
 
@@ -21,7 +22,7 @@ beforeEach(() => {
 afterEach(() => void vi.restoreAllMocks())
 
 it('repeats a warning every 30 seconds, with the number of those in between', () => {
-  const log = new WarningLog('shop')
+  const log = new WarningLog(PROCESS, 'shop')
   for (; now <= 30_000; now += 10_000)
     log.warn({ task: 'orders-0', error: new TimeoutError(`at ${now}`) }, 'restarting task')
   expect(warnings).toEqual([
@@ -31,7 +32,7 @@ it('repeats a warning every 30 seconds, with the number of those in between', ()
 })
 
 it('names each missing ACL, also behind other errors, and at most 100 in 30 seconds', () => {
-  const log = new WarningLog('shop')
+  const log = new WarningLog(PROCESS, 'shop')
   const warn = (topic: string): void =>
     log.warn({ error: new BatchError('topics', [new TimeoutError('late'), denial(topic)]) }, 'cannot read')
   for (let at = 0; at < 200; at++) warn(`topic${at}`)

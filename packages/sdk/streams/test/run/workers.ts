@@ -4,7 +4,9 @@ import { join } from 'node:path'
 import type { App, RunOptions, Worker } from '@millrace/streams'
 import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
 import { onTestFinished } from 'vitest'
-import { connectionFor } from './application.ts'
+import { PROCESS } from '../../src/run/process-world.ts'
+import { type FillDirectory, State } from '../../src/run/state.ts'
+import { connectionFor, LOG } from './application.ts'
 import { quickenHeartbeats } from './heartbeats.ts'
 
 /** A test cluster whose internal topics have few partitions: fifty of each would take half of the processor time of a test. */
@@ -18,6 +20,10 @@ export async function stateFolder(): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), 'millrace-streams-'))
   onTestFinished(() => rm(directory, { recursive: true, force: true }))
   return directory
+}
+
+export function openState(path: string, fill?: FillDirectory): Promise<State> {
+  return State.open({ world: PROCESS, log: LOG }, path, fill)
 }
 
 /**

@@ -1,6 +1,7 @@
 import { type ConsumedRecord, json } from '@millrace/client'
 import { type App, count, streams } from '@millrace/streams'
 import { expect, it } from 'vitest'
+import { PROCESS } from '../../src/run/process-world.ts'
 import type { SubTopology } from '../../src/graph/topology.ts'
 import { MarkerWriter } from '../../src/run/markers.ts'
 import { type Marker, markerHeaders } from '../../src/task/event-time.ts'
@@ -225,7 +226,7 @@ it.each([true, false])(
   'a marker of another task amid the first commit of a task that was idle closes no window (idle: %s)',
   (isIdle) => {
     const { task, out } = start(countingAll(), { writers: { [REPARTITION]: ['0_0', '0_1'] } })
-    const writer = new MarkerWriter(new Map([[REPARTITION, 1]]), { limits: () => NO_LIMITS })
+    const writer = new MarkerWriter(PROCESS, new Map([[REPARTITION, 1]]), { limits: () => NO_LIMITS })
     const commit = (records: ConsumedRecord[], last: Omit<Marker, 'from'>): ConsumedRecord[] => {
       writer.add(records, REPARTITION, { from: '0_0', ...last })
       return records

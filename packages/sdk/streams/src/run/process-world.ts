@@ -1,0 +1,80 @@
+import { randomUUID } from 'node:crypto'
+import { constants, existsSync, realpathSync } from 'node:fs'
+import { copyFile, link, mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { hostname } from 'node:os'
+import { join } from 'node:path'
+// The timers are imported, so that the fake timers of a test do not stop the worker.
+import { setImmediate, setInterval, setTimeout } from 'node:timers'
+import { timerMs } from '@millrace/base'
+import type { ClientTimer } from '@millrace/client'
+import { ClassicLevel } from 'classic-level'
+import type { Database, World } from './world.ts'
+
+/** The production `World`: the process that the worker runs in, with its state in LevelDB. */
+export const PROCESS: World = {
+  now: () => performance.now(),
+  wallMs: () => Date.now(),
+  uuid: () => randomUUID(),
+  after: (ms, run) => wrapTimer(setTimeout(run, timerMs(ms))),
+  every: (ms, run) => wrapTimer(setInterval(run, timerMs(ms))),
+  afterReading: (run) => wrapTimer(setImmediate(run)),
+  disk: {
+    identify: (directory) => `${hostname()}:${realpathSync(directory)}`,
+    mkdir: async (directory) => void (await mkdir(directory, { recursive: true })),
+    list: (directory) => readdir(directory),
+    modifiedAt: async (path) => (await stat(path)).mtimeMs,
+    readFile: (path) => readFile(path),
+    writeFile: (path, content) => writeFile(path, content, { flush: true }),
+    rename,
+    remove: (path) => rm(path, { recursive: true, force: true }),
+    hasDatabase: (directory) => existsSync(join(directory, 'CURRENT')),
+    openDatabase,
+    copyDatabase,
+  },
+}
+
+function wrapTimer(timer: NodeJS.Timeout | NodeJS.Immediate): ClientTimer {
+  return {
+    cancel: () => timer[Symbol.dispose](),
+    unref() {
+      timer.unref()
+      return this
+    },
+  }
+}
+
+async function openDatabase(directory: string): Promise<Database> {
+  const level = new ClassicLevel<Buffer, Buffer>(directory, { keyEncoding: 'buffer', valueEncoding: 'buffer' })
+  await level.open().catch((error: Error) => Promise.reject((error.cause ?? error) as Error))
+  return {
+    get isOpen() {
+      return level.status === 'open'
+    },
+    get: (key) => level.getSync(key),
+    entries: async (range) => (await level.iterator<Uint8Array, Buffer>(range).all()) as [Buffer, Buffer][],
+    async write(changes) {
+      const batch = level.batch()
+      for (const [key, value] of changes)
+        if (value === null) batch.del(key)
+        else batch.put(key, value)
+      await batch.write()
+    },
+    size: (gte, lt) => level.approximateSize(gte, lt),
+    close: () => level.close(),
+  }
+}
+
+/** A copy needs neither the info logs nor the lock file. */
+const LEFT_OUT = /^(LOG|LOG\.old|LOCK)$/
+
+/** SSTables are immutable and are hard-linked, so gigabytes take milliseconds. */
+async function copyDatabase(from: string, to: string): Promise<void> {
+  await mkdir(to, { recursive: true })
+  const names = (await readdir(from)).filter((name) => !LEFT_OUT.test(name))
+  const transfer = (name: string): Promise<void> => {
+    const copy = (): Promise<void> => copyFile(join(from, name), join(to, name), constants.COPYFILE_FICLONE)
+    // Not all file systems support hard links.
+    return name.endsWith('.ldb') ? link(join(from, name), join(to, name)).catch(copy) : copy()
+  }
+  await Promise.all(names.map(transfer))
+}

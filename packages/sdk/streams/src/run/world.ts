@@ -1,0 +1,79 @@
+import type { ClientWorld } from '@millrace/client'
+
+/**
+ * The environment of a worker: clocks, timers, random IDs and the local disk. Apart from its client and its snapshot
+ * storage, a worker touches nothing else, so that a simulator can run it in virtual time.
+ */
+export interface World extends Pick<ClientWorld, 'now' | 'wallMs' | 'uuid' | 'after' | 'every' | 'afterReading'> {
+  readonly disk: Disk
+}
+
+/** The file system that has the state directory. A database is a directory of files. */
+export interface Disk {
+  /** Returns a name that is the same for all workers that share this directory, and for no others. */
+  identify(directory: string): string
+  /** Creates a directory and its parents, unless it exists. */
+  mkdir(directory: string): Promise<void>
+  list(directory: string): Promise<string[]>
+  /** Resolves with the time of the last change, in milliseconds since 1970. */
+  modifiedAt(path: string): Promise<number>
+  readFile(path: string): Promise<Uint8Array>
+  /** Writes a file and syncs it. */
+  writeFile(path: string, content: Uint8Array): Promise<void>
+  rename(from: string, to: string): Promise<void>
+  /** Deletes a file, or a directory with its content, if it exists. */
+  remove(path: string): Promise<void>
+  hasDatabase(directory: string): boolean
+  /** Opens or creates a database. It rejects with the code `LEVEL_LOCKED` while the database is open elsewhere. */
+  openDatabase(directory: string): Promise<Database>
+  /** Copies a closed database into a new directory. */
+  copyDatabase(from: string, to: string): Promise<void>
+}
+
+/** The entries between two keys, at most `limit`. */
+export interface KeyRange {
+  readonly gte?: Uint8Array
+  readonly gt?: Uint8Array
+  readonly lte?: Uint8Array
+  readonly lt?: Uint8Array
+  readonly limit: number
+  readonly reverse?: boolean
+}
+
+/** A key and its new value. A null value deletes the key. */
+export type DatabaseChange = readonly [key: Buffer, value: Buffer | null]
+
+/** An ordered key-value store. An error with the code `LEVEL_CORRUPTION` means that its files are damaged. */
+export interface Database {
+  readonly isOpen: boolean
+  get(key: Buffer): Buffer | undefined
+  /** Resolves with the entries of a range, in the byte order of their keys. */
+  entries(range: KeyRange): Promise<(readonly [key: Buffer, value: Buffer])[]>
+  /**
+   * Applies the changes atomically and in order. Writes are not synced. They survive a crash of the process, but a
+   * power failure can lose any write since the database was opened, even if it keeps later ones.
+   */
+  write(changes: readonly DatabaseChange[]): Promise<void>
+  /** Resolves with the approximate number of bytes on disk between two keys. */
+  size(gte: Buffer, lt: Buffer): Promise<number>
+  close(): Promise<void>
+}
+
+/** Resolves after this time, or when the signal is aborted. It never rejects. */
+export function sleep(world: World, ms: number, signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal?.aborted === true) return resolve()
+    const end = (): void => {
+      timer.cancel()
+      signal?.removeEventListener('abort', end)
+      resolve()
+    }
+    const timer = world.after(ms, end)
+    signal?.addEventListener('abort', end)
+  })
+}
+
+/** Resolves in the next turn of the event loop, after pending I/O. */
+export function nextTurn(world: World): Promise<void> {
+  return new Promise((resolve) => void world.afterReading(resolve))
+}
