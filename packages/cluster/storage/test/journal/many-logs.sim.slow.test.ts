@@ -1,4 +1,4 @@
-import { overrideLimits } from '@millrace/base'
+import { assert, type IoErrorCode, overrideLimits } from '@millrace/base'
 import { expect, inject, it } from 'vitest'
 import type { PartitionLog } from '../../src/index.ts'
 import { batchAt, type Opened, openDirectory, readAll, Reports, SMALL, TOPIC_ID } from '../log-fixture.ts'
@@ -8,6 +8,7 @@ const PARTITIONS = 4
 const SECOND_US = 1_000_000
 const CONFIG = { ...SMALL, segmentBytes: 30_000 }
 const HANGING_CALLS = [/^sync .*topic-0.*\.log$/, /^sync .*\.log$/, /^write .*journal/, /^syncDir /]
+const ENDINGS = ['crash', 'shutdown', 'crash', 'failed sync', 'full disk'] as const
 
 interface Writer {
   readonly log: PartitionLog
@@ -58,6 +59,26 @@ class ManyLogs {
     else world.run(random.below(60) ** 2)
   }
 
+  /** The writers stop, and the directory meets one of `ENDINGS` with whatever is in its queues. */
+  end(ending: (typeof ENDINGS)[number]): void {
+    const { world, directory } = this.opened
+    const fail = (calls: RegExp, code: IoErrorCode): void => {
+      world.disk.fault = (operation) => (calls.test(operation) ? code : undefined)
+      world.run(this.#random.below(1500) ** 2)
+      world.disk.fault = () => undefined
+    }
+    for (const { staged } of this.writers) staged.length = 0
+    world.timers.after(this.#random.below(5000), () => world.disk.resume())
+    if (ending === 'shutdown') world.awaitCall<void>((done) => directory.close(done))
+    else if (ending === 'failed sync') fail(/^sync$/, 'EIO')
+    else if (ending === 'full disk') {
+      fail(/^(append|write)$/, 'ENOSPC')
+      world.run(3 * SECOND_US)
+    }
+    if (ending === 'shutdown' || ending === 'full disk')
+      for (const { log } of this.writers) assert(log.durableEnd === log.endOffset, 'appends are not durable')
+  }
+
   #create(partition: number): void {
     const { world, directory } = this.opened
     const request = { topic: 'topic', topicId: TOPIC_ID, partition, config: CONFIG, startOffset: 0 }
@@ -95,6 +116,7 @@ it.each(Array.from({ length: 40 * inject('depth') }, (_, at) => first + at))(
     world.run(SECOND_US)
     for (const { log, staged } of logs.writers) expect([staged, log.durableEnd]).toEqual([[], log.endOffset])
     for (let left = random.below(200); left > 0; left--) logs.step()
+    logs.end(ENDINGS[seed % ENDINGS.length]!)
     world.kill()
     if (seed % 3 === 0) world.disk.loseUnsynced()
     else if (seed % 3 === 1) world.disk.crash(random)
