@@ -62,7 +62,7 @@ export class MirrorAppends implements CopiedLog, LoadedLog {
   append(batches: readonly Uint8Array[]): ErrorCode {
     const { replica } = this
     const { machine } = replica
-    const error = this.appendRejection({ isAllowed: this.source !== null })
+    const error = this.appendRejection(batches, { isAllowed: this.source !== null })
     if (error !== ErrorCode.NONE) return error
     let next = replica.log.endOffset
     for (const batch of batches) {
@@ -75,10 +75,8 @@ export class MirrorAppends implements CopiedLog, LoadedLog {
 
   load(batches: readonly Uint8Array[]): ErrorCode {
     const { log, machine } = this.replica
-    const error = this.appendRejection({ isAllowed: this.isLoading })
+    const error = this.appendRejection(batches, { isAllowed: this.isLoading })
     if (error !== ErrorCode.NONE) return error
-    const bytes = batches.reduce((sum, batch) => sum + batch.length, 0)
-    if (log.admit(bytes, bytes) < bytes) return ErrorCode.REQUEST_TIMED_OUT
     const { endOffset, lastEpoch } = log
     const expected = { endOffset, lastEpoch, maxEpoch: machine.leaderEpoch, empty: log.logStart === endOffset }
     return checkReplicatedBatches(batches, expected).problem === null ? this.write(batches) : ErrorCode.CORRUPT_MESSAGE
@@ -92,13 +90,14 @@ export class MirrorAppends implements CopiedLog, LoadedLog {
     return ErrorCode.NONE
   }
 
-  private appendRejection({ isAllowed }: { readonly isAllowed: boolean }): ErrorCode {
+  private appendRejection(batches: readonly Uint8Array[], { isAllowed }: { readonly isAllowed: boolean }): ErrorCode {
     const { replica } = this
     const error = replica.leaderError()
     if (error !== ErrorCode.NONE) return error
     if (!isAllowed) return ErrorCode.POLICY_VIOLATION
     if (replica.unwritable || replica.directory.unwritableReason !== null) return ErrorCode.KAFKA_STORAGE_ERROR
-    const isBusy = this.log.appendsBlocked || replica.directory.overloaded || replica.log.truncating
+    const bytes = batches.reduce((sum, batch) => sum + batch.length, 0)
+    const isBusy = this.log.appendsBlocked || replica.log.truncating || replica.log.admit(bytes, bytes) < bytes
     return isBusy ? ErrorCode.REQUEST_TIMED_OUT : ErrorCode.NONE
   }
 }

@@ -275,8 +275,9 @@ export class PartitionCopy {
     if (batches.length === 0) return
     this.emptyResponses.count = 0
     const bytes = batches.reduce((sum, { length }) => sum + length, 0)
-    while (!this.isOver) {
-      const pause = this.backlogPause ?? this.append(batches, bytes)
+    // A log usually waits for one sync, which takes a few milliseconds.
+    for (let busyMs = 2; !this.isOver; busyMs = Math.min(2 * busyMs, BUSY_MS)) {
+      const pause = this.backlogPause ?? this.append(batches, bytes, busyMs)
       if (pause === null) break
       await pause
     }
@@ -287,11 +288,11 @@ export class PartitionCopy {
   }
 
   /** Null if the batches are written; a pause if the disk does not keep up. */
-  private append(batches: readonly Uint8Array[], bytes: number): Promise<void> | null {
+  private append(batches: readonly Uint8Array[], bytes: number, busyMs: number): Promise<void> | null {
     const { local, deps } = this
     const beganMs = deps.clock.now()
     const error = local.append(batches)
-    if (error === ErrorCode.REQUEST_TIMED_OUT) return this.pause(BUSY_MS)
+    if (error === ErrorCode.REQUEST_TIMED_OUT) return this.pause(busyMs)
     if (error !== ErrorCode.NONE) throw new KafkaError(error, 'writing the copy')
     const { endOffset } = local
     if (this.backlog.isAtWork) deps.backlogThrottle.wrote(bytes, beganMs, () => local.highWatermark >= endOffset)
