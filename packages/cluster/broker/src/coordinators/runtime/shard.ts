@@ -326,9 +326,10 @@ const MAX_BATCH_BYTES = 16 * 1024 * 1024
 const NO_HEADERS = [] as const
 
 /**
- * Encodes the records of one decision as batches of at most `maxBytes` (`max.message.bytes` of the topic). Usually this is one batch. All of them
- * are appended in one write. A larger record gets its own batch up to {@link MAX_BATCH_BYTES}: Kafka rejects it, and a group whose members send
- * that much can then never complete a rebalance. Followers and readers accept such a batch. Returns null if a record is even larger.
+ * Encodes the records of one decision as batches of at most `maxBytes` (`max.message.bytes` of the topic). Usually this
+ * is one batch. Of several, only the first ones may reach the log. A larger record gets its own batch up to
+ * {@link MAX_BATCH_BYTES}: Kafka rejects it, and a group whose members send that much can then never complete a
+ * rebalance. Followers and readers accept such a batch. Returns null if a record is even larger.
  * `options` name the producer if the records are part of its transaction.
  */
 function recordBatches(
