@@ -57,7 +57,9 @@ export class PendingReplicas {
   private readonly schedule: () => void
   private produced: StagedAppends[] = []
   private replicated: StagedAppends[] = []
-  private delayed = new Set<DelayedAppends>()
+  private readonly delayed = new Set<DelayedAppends>()
+  /** The delayed replicas that have written some of their batches since the last `resume`. */
+  private readonly served = new Set<DelayedAppends>()
   private changed = new Set<ChangedReplica>()
 
   constructor(schedule: () => void) {
@@ -71,15 +73,17 @@ export class PendingReplicas {
   }
 
   /** The disk does not keep up, so the batches of this replica wait until `resume`. */
-  delay(appends: DelayedAppends): void {
-    this.delayed.add(appends)
+  delay(appends: DelayedAppends, hasWritten: boolean): void {
+    if (hasWritten) this.served.add(appends)
+    else this.delayed.add(appends)
   }
 
-  /** A disk has caught up. */
+  /** A disk has caught up. Replicas that have just written come last, or they would take all the room every time. */
   resume(): void {
-    const { delayed } = this
-    this.delayed = new Set()
-    for (const appends of delayed) appends.resume()
+    const waiting = new Set([...this.delayed, ...this.served])
+    this.delayed.clear()
+    this.served.clear()
+    for (const appends of waiting) appends.resume()
   }
 
   /** This follower has received batches from its leader. */

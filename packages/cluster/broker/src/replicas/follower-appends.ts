@@ -132,11 +132,11 @@ export class FollowerAppends {
 
   /** Writes as many of the staged batches as the log admits. The leader's window limits those that wait. */
   writeAdmitted(): void {
-    while (this.staged !== null && !this.log.appendsBlocked) {
+    for (let hasWritten = false; this.staged !== null && !this.log.appendsBlocked; hasWritten = true) {
       const { batches, bytes } = this.staged
       if (bytes === 0 || !this.mayWrite(this.staged)) return this.write()
       const count = admittedCount(this.replica.log, batches, bytes)
-      if (count === 0) return this.deps.pending.delay(this)
+      if (count === 0) return this.deps.pending.delay(this, hasWritten)
       this.write(count)
     }
   }

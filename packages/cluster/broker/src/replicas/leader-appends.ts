@@ -130,10 +130,10 @@ export class LeaderAppends implements ProducedBatches {
   writeAdmitted(): void {
     const { queue } = this
     const { log } = this.replica
-    while (queue.stagedCount > 0 && !this.log.appendsBlocked) {
+    for (let hasWritten = false; queue.stagedCount > 0 && !this.log.appendsBlocked; hasWritten = true) {
       // During a truncation, a crash would lose records that are acknowledged with acks=1.
       const count = log.truncating ? 0 : admittedCount(log, queue.stagedBatches, queue.stagedBytes)
-      if (count === 0) return this.delay()
+      if (count === 0) return this.delay(hasWritten)
       this.write(count)
     }
   }
@@ -174,8 +174,8 @@ export class LeaderAppends implements ProducedBatches {
     return true
   }
 
-  private delay(): void {
-    this.deps.pending.delay(this)
+  private delay(hasWritten: boolean): void {
+    this.deps.pending.delay(this, hasWritten)
     this.timer ??= this.deps.world.timers.after(MAX_WAIT_US, () => this.failStaged(ErrorCode.REQUEST_TIMED_OUT))
   }
 

@@ -1,4 +1,5 @@
 import { ErrorCode, overrideLimits } from '@millrace/base'
+import { setBaseOffset } from '@millrace/records'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { batchOf } from '../cluster.ts'
 import { VirtualCluster } from '../virtual-cluster.ts'
@@ -57,4 +58,36 @@ describe('while a log admits only some of its staged batches', () => {
     await cluster.pass(2000)
     expect([offsets, follower.machine.highWatermark]).toEqual([[1, 2, 3, 4, 5, 6, 7, 8], 9])
   })
+})
+
+it.each([
+  ['leaders', [1]],
+  ['followers', [1, 2]],
+])('%s take turns while their batches keep the backlog of the journal full', async (_, brokers) => {
+  using _limits = overrideLimits({ journalBacklogBytes: 16_000 })
+  const cluster = new VirtualCluster('turns', brokers.length)
+  const assignments = Array.from({ length: 12 }, () => brokers)
+  await cluster.topic('t', assignments)
+  cluster.setPersistentFault(brokers.length, { affects: () => true, extraUs: 10_000 })
+  for (const partition of assignments.keys())
+    for (let count = 0; count < 10; count++)
+      cluster.named(1, 't', partition).produced.append(batchOf(['x'.repeat(4000)]), -1, () => undefined)
+  const ends = () => assignments.map((_, partition) => cluster.named(brokers.length, 't', partition).log.endOffset)
+  await cluster.until(() => ends().includes(10))
+  expect(Math.min(...ends())).toBeGreaterThan(4)
+})
+
+it('a mirror waits for its own slow log, and not for that of another partition', async () => {
+  const { cluster } = await started([1])
+  cluster.setPersistentFault(1, { ...SLOW_SEGMENTS, extraUs: 2_000_000 })
+  const mirror = (partition: number): ErrorCode => {
+    const replica = cluster.named(1, 't', partition)
+    replica.settings = { ...replica.settings, mirror: { topic: 't', topicId: replica.topicId } }
+    const batch = batchOf(['x'.repeat(8000)])
+    setBaseOffset(batch, 0, replica.log.endOffset)
+    return replica.copied.append([batch])
+  }
+  expect([mirror(0), mirror(0)]).toEqual([ErrorCode.NONE, ErrorCode.REQUEST_TIMED_OUT])
+  await cluster.pass(1500)
+  expect([mirror(1), mirror(0)]).toEqual([ErrorCode.NONE, ErrorCode.NONE])
 })
