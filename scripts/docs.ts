@@ -24,7 +24,10 @@ const pages = [
   ...readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.md'))
     .map((name) => join('docs', name)),
-  ...Array.from(workspacePackages(ROOT).values(), ({ directory }) => join(directory, 'README.md')),
+  ...[...workspacePackages(ROOT).values()].flatMap(({ directory }) => [
+    join(directory, 'README.md'),
+    join(directory, 'src', 'README.md'),
+  ]),
   'examples/shop/README.md',
 ]
 
@@ -86,8 +89,8 @@ for (const page of pages) {
     check(
       page,
       file,
-      [ROOT, join(ROOT, 'packages'), dirname(path), join(dirname(path), 'src')].map((directory) =>
-        join(directory, file),
+      [ROOT, join(ROOT, 'packages'), dirname(path), join(dirname(path), 'src'), join(dirname(path), '..')].map(
+        (directory) => join(directory, file),
       ),
     )
 }

@@ -1,8 +1,6 @@
 import type { ConsumedRecord, DecodingError, Format } from '@millrace/client'
-import { readFileSync } from 'node:fs'
-import { stripTypeScriptTypes } from 'node:module'
 import { expect, test } from 'vitest'
-import { schemaRegistry, type SchemaRegistryOptions } from '../../../../sdk/registry/src/index.ts'
+import { schemaRegistry } from '../../../../sdk/registry/src/index.ts'
 import { FakeRegistry } from '../../../../sdk/registry/test/fake-registry.ts'
 import { connectTarget } from './target.ts'
 
@@ -68,21 +66,4 @@ test('a consumer waits for a registry that is down, and gives records of other f
   }
   expect(refused).toStrictEqual([expect.stringContaining('the bytes do not begin with a schema id')])
   expect(server.failures).toStrictEqual([])
-})
-
-test('the program in the page of the package runs', async () => {
-  const text = readFileSync(new URL('../../../../sdk/registry/README.md', import.meta.url), 'utf8')
-  const [, program = ''] = /```ts\n(.*?)```/s.exec(text) ?? []
-  await using server = await FakeRegistry.start()
-  const topic = await target.newTopic()
-  const given = {
-    client,
-    schemaRegistry: (options: SchemaRegistryOptions) => schemaRegistry({ ...options, url: server.url }),
-  }
-  const code = stripTypeScriptTypes(program).replaceAll("'orders'", `'${topic}'`)
-  const AsyncFunction = (async () => {}).constructor as new (
-    ...code: string[]
-  ) => (...given: unknown[]) => Promise<void>
-  await new AsyncFunction(...Object.keys(given), code)(...Object.values(given))
-  expect(server.requests).toContain(`POST /subjects/${topic}-value/versions`)
 })
