@@ -229,7 +229,7 @@ function checkImports(name: string, allowed: readonly string[], path: string): v
     const isModel = /^@millrace\/[^/]+\/model$/.test(specifier) && name === 'sim'
     // Without the libraries of a node, which a worker for connectors, a console or a registry does not need.
     const isLight = /^@millrace\/(runtime\/(logger|cgroup|basic-world)|server\/services)$/.test(specifier)
-    if (/^@millrace\/[^/]+\/./.test(specifier) && !isModel && !isLight)
+    if (/^@millrace\/[^/]+\/(?!internal$)./.test(specifier) && !isModel && !isLight)
       problems.push(`${where}: import the package itself, not its file ${specifier}`)
     if (specifier.startsWith('node:') && PURE.includes(name))
       problems.push(`${where}: ${name} is pure and may not import ${specifier}`)

@@ -1,4 +1,5 @@
-import { type ConnectionOptions, passwordOrToken, type TlsOptions } from '@millrace/client'
+import type { ConnectionOptions, TlsOptions } from '@millrace/client'
+import { passwordOrToken } from '@millrace/client/internal'
 import { get as getPlain, type RequestOptions } from 'node:http'
 import { get as getSecure } from 'node:https'
 

@@ -6,7 +6,7 @@ import { setFlagsFromString } from 'node:v8'
 
 enableCompileCache()
 // A disk that hangs keeps up to 24 threads of Node's pool, and other disks, compression and the metadata log need it, too. The default is four.
-// The size is read when the pool is first used, so the installed command sets it even earlier (`scripts/node-check.ts`).
+// The size is read when the pool is first used, so the installed command sets it even earlier (`scripts/launcher.cjs`).
 if (process.argv[2] === 'server') process.env['UV_THREADPOOL_SIZE'] ??= '54'
 // First, because the terminal may be closed while the rest is loaded.
 const { keepAfterHangup } = await import('./signals.ts')

@@ -1,4 +1,5 @@
-import { aclsFor, APPLICATION_ACLS } from '@millrace/client'
+import { aclsFor } from '@millrace/client'
+import { APPLICATION_ACLS } from '@millrace/client/internal'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type Ended, jsonLines, run } from './command.ts'

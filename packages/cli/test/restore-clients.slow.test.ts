@@ -1,4 +1,5 @@
-import { createClientIn, text } from '@millrace/client'
+import { text } from '@millrace/client'
+import { createClientIn } from '@millrace/client/internal'
 import type { TestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished } from 'vitest'
 import { PROCESS } from '../../sdk/client/src/process-world.ts'

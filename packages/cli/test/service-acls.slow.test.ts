@@ -1,5 +1,6 @@
 import { once } from 'node:events'
-import { type ApplicationKind, aclsFor, grantCommand, type MissingPermission, type NewAcl } from '@millrace/client'
+import { type ApplicationKind, aclsFor, type MissingPermission, type NewAcl } from '@millrace/client'
+import { grantCommand } from '@millrace/client/internal'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { startProcess } from './cli-process.ts'

@@ -1,5 +1,6 @@
 import { commandText, credentialsInUrl, MillraceError, parseProperties } from '@millrace/base'
-import { clientConfig, passwordOrToken } from '@millrace/client'
+import { clientConfig } from '@millrace/client'
+import { passwordOrToken } from '@millrace/client/internal'
 import { isPublicSetting } from '@millrace/operations'
 import { givenSettings } from '../client-settings.ts'
 import { commandProcess } from '../command-process.ts'

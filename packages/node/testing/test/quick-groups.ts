@@ -1,4 +1,5 @@
-import { type Client, type ClientOptions, createClientIn } from '@millrace/client'
+import type { Client, ClientOptions } from '@millrace/client'
+import { createClientIn } from '@millrace/client/internal'
 import { PROCESS } from '../../../sdk/client/src/process-world.ts'
 
 /** A partition of an internal topic costs as much as any other, and the default is 50. With three, each of three nodes is a coordinator. */

@@ -59,8 +59,6 @@ export type {
   ScramUser,
   StoredScramCredential,
 } from './admin/scram.ts'
-export { topicOrigin } from './admin/topic-origin.ts'
-export type { TopicOrigin } from './admin/topic-origin.ts'
 export type { ChangeOptions, NewPartitionsOptions, NewTopic, TopicRef } from './admin/topics.ts'
 export { TransactionAdmin } from './admin/transactions.ts'
 export type {
@@ -71,11 +69,11 @@ export type {
 } from './admin/transactions.ts'
 export { BatchReader } from './batches/batch-reader.ts'
 export type { BatchPlace, BatchPosition, StoredBatches } from './batches/batch-reader.ts'
-export { Client, createClient, createClientIn } from './client.ts'
+export { Client, createClient } from './client.ts'
 export type { ClientOptions, MetadataOptions } from './client.ts'
 export type { DiscoverBrokers } from './cluster/bootstrap.ts'
 export type { CreateSocket } from './process-world.ts'
-export { CONNECTION_FIELDS, type ConnectionOptions, pickConnection } from './connection-options.ts'
+export type { ConnectionOptions } from './connection-options.ts'
 export type { PartitionMetadata, TopicMetadata } from './cluster/metadata-cache.ts'
 export { Consumer } from './consumer/consumer.ts'
 export type { ConsumerPosition } from './consumer/consumer.ts'
@@ -109,16 +107,14 @@ export {
 export {
   AuthorizationError,
   findAuthorizationError,
-  grantCommand,
   isAccessError,
   isAuthorizationError,
 } from './security/authorization-error.ts'
 export type { Denial, MissingPermission } from './security/authorization-error.ts'
 export { CertificateError } from './security/certificate-error.ts'
 export type { CertificateProblem } from './security/certificate-error.ts'
-export { aclsFor, APPLICATION_ACLS } from './security/application-acls.ts'
+export { aclsFor } from './security/application-acls.ts'
 export type { Application, ApplicationKind } from './security/application-acls.ts'
-export { refusedSecurity } from './security/options.ts'
 export { clientConfig, connectionOptions } from './security/client-config.ts'
 export type { ClientConfig } from './security/client-config.ts'
 export { clientCredentials } from './security/client-credentials.ts'
@@ -127,7 +123,6 @@ export type { TokenOptions } from './security/mechanism.ts'
 export { type AwsCredentials, awsMskIam, type AwsMskIamOptions } from './security/aws-msk-iam.ts'
 export { googleManagedKafka, type GoogleManagedKafkaOptions } from './security/google-managed-kafka.ts'
 export { type CustomSasl, customSasl } from './security/custom-sasl.ts'
-export { passwordOrToken } from './security/sasl.ts'
 export type { SaslOptions } from './security/sasl.ts'
 export type { SaslExchange, SaslMechanism } from './security/mechanism.ts'
 export type { PasswordOptions } from './security/mechanism.ts'
@@ -197,5 +192,4 @@ export type {
   RecordHeader,
   SentRecord,
 } from './records/record.ts'
-// For `createClientIn`: nodes and simulators supply their own clock and connections.
-export type { ClientSocket, ClientTimer, ClientWorld, SocketHandler } from './world.ts'
+export * from './deprecated.ts'

@@ -1,12 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import {
-  type Client,
-  type ConnectionOptions,
-  createClient,
-  json,
-  type PartitionMetadata,
-  pickConnection,
-} from '@millrace/client'
+import { type Client, type ConnectionOptions, createClient, json, type PartitionMetadata } from '@millrace/client'
+import { pickConnection } from '@millrace/client/internal'
 import { arrival } from './arrival.ts'
 import { City, type CityOptions, describeRoute } from './city.ts'
 import { dispatch } from './dispatch.ts'

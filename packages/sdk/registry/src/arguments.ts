@@ -1,5 +1,6 @@
 import { argument } from '@millrace/base'
-import { CONNECTION_FIELDS, type ConnectionOptions, refusedSecurity } from '@millrace/client'
+import type { ConnectionOptions } from '@millrace/client'
+import { CONNECTION_FIELDS, refusedSecurity } from '@millrace/client/internal'
 import type { AvroOptions } from './avro.ts'
 import type { ProtobufOptions } from './protobuf.ts'
 import type { RegistryConnection } from './registry-access.ts'

@@ -1,5 +1,6 @@
 import { credentialsInUrl, MillraceError } from '@millrace/base'
-import { type ConnectionOptions, passwordOrToken, type SaslOptions, type TlsOptions } from '@millrace/client'
+import type { ConnectionOptions, SaslOptions, TlsOptions } from '@millrace/client'
+import { passwordOrToken } from '@millrace/client/internal'
 
 type Secret = string | (() => string | Promise<string>)
 

@@ -1,5 +1,6 @@
 import { MillraceError, nearestName, parseProperties } from '@millrace/base'
-import { type ClientConfig, clientConfig, passwordOrToken, type TlsOptions } from '@millrace/client'
+import { type ClientConfig, clientConfig, type TlsOptions } from '@millrace/client'
+import { passwordOrToken } from '@millrace/client/internal'
 import { readFile } from 'node:fs/promises'
 import { type RegistryAuth, type RegistryConnection, saslCredentials, userInfo } from './registry-access.ts'
 

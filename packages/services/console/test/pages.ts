@@ -1,4 +1,4 @@
-import { type ClientTimer, type ClientWorld, createClientIn } from '@millrace/client'
+import { type ClientTimer, type ClientWorld, createClientIn } from '@millrace/client/internal'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
 import { MemoryLogger } from '@millrace/runtime'
 import { ConnectWatch } from '../src/connect/connect-watch.ts'

@@ -1,5 +1,6 @@
 import { ErrorCode } from '@millrace/base'
-import type { BatchPosition, ClientTimer, ClientWorld, StoredBatches } from '@millrace/client'
+import type { BatchPosition, StoredBatches } from '@millrace/client'
+import type { ClientTimer, ClientWorld } from '@millrace/client/internal'
 import { baseOffset, encodeBatch, isControl, isTransactional, nextOffset, producerId } from '@millrace/records'
 import { onTestFinished } from 'vitest'
 import type { CopiedPartition, OpenTransaction } from '../src/copy/copied-partition.ts'

@@ -1,5 +1,6 @@
 import { copyFileSync } from 'node:fs'
-import { type Acl, aclsFor, createClient, grantCommand, type MissingPermission, type NewAcl } from '@millrace/client'
+import { type Acl, aclsFor, createClient, type MissingPermission, type NewAcl } from '@millrace/client'
+import { grantCommand } from '@millrace/client/internal'
 import { MemoryLogger } from '@millrace/runtime'
 import type { TestCluster } from '@millrace/testing'
 import { expect, test } from 'vitest'

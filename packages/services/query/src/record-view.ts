@@ -1,5 +1,6 @@
 import type { ConsumedRecord } from '@millrace/client'
-import { Decimal, hasFields, Instant, type RecordValue, shownNamesOf, valueText } from '@millrace/registry'
+import { Decimal, Instant, type RecordValue } from '@millrace/registry'
+import { hasFields, shownNamesOf, valueText } from '@millrace/registry/internal'
 import type { Scalar } from './comparing/comparison.ts'
 import { markedDecimal, withLongNumbersMarked } from './comparing/marked-json.ts'
 import { heldNumber } from './comparing/numbers.ts'

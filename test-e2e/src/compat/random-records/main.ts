@@ -15,7 +15,8 @@ import {
   type RandomCase,
   type Sample,
 } from '../../../../packages/services/query/test/decoding/random-records/samples.ts'
-import { Decimal, hasFields, parseValue, type RecordFields, schemaRegistry } from '@millrace/registry'
+import { Decimal, type RecordFields, schemaRegistry } from '@millrace/registry'
+import { hasFields, parseValue } from '@millrace/registry/internal'
 import { runProgram } from '../../../conformance/core/install.ts'
 import { exitWith, program } from '../../harness/program.ts'
 import { markdownTable } from '../../harness/report/markdown-table.ts'

@@ -1,6 +1,6 @@
 import { inflateRawSync, zstdDecompressSync } from 'node:zlib'
 import { type AvroSchema, fromAvro, parseExactly, type Schema, fromAvroSchema } from '@millrace/connect'
-import { avroTypes } from '@millrace/registry'
+import { avroTypes } from '@millrace/registry/internal'
 import avsc, { type Type } from 'avsc'
 import { snappyUncompress } from 'hyparquet'
 import { OFFSETS } from '../object-names.ts'

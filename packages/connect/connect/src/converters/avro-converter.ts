@@ -1,5 +1,6 @@
 import type { Format } from '@millrace/client'
-import { framed, type SchemaKey, type SchemaRegistry } from '@millrace/registry'
+import type { SchemaRegistry } from '@millrace/registry'
+import { framed, type SchemaKey } from '@millrace/registry/internal'
 import { type Data, isNull, NOTHING } from '../record.ts'
 import { type NullOptions, orDefault, type Schema } from '../schema.ts'
 import { avroFieldNames } from './avro-names.ts'

@@ -1,5 +1,5 @@
 import type { RecordHeader } from '@millrace/client'
-import { framed, PREFIX_BYTES, type SchemaKey, writePrefix } from '@millrace/registry'
+import { framed, PREFIX_BYTES, type SchemaKey, writePrefix } from '@millrace/registry/internal'
 import { isDeepStrictEqual } from 'node:util'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import { type Data, isNull, NOTHING } from '../record.ts'

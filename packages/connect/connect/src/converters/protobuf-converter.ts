@@ -1,5 +1,6 @@
 import { getOrInsert } from '@millrace/base'
 import type { RecordHeader } from '@millrace/client'
+import type { Schema as RegisteredSchema } from '@millrace/registry'
 import {
   framed,
   indexesOf,
@@ -10,11 +11,10 @@ import {
   PREFIX_BYTES,
   type ProtobufFile,
   readMessageIndexes,
-  type Schema as RegisteredSchema,
   type SchemaKey,
   writeMessageIndexes,
   writePrefix,
-} from '@millrace/registry'
+} from '@millrace/registry/internal'
 import type Protobuf from 'protobufjs'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import { type Data, isNull, NOTHING } from '../record.ts'

@@ -1,4 +1,4 @@
-import { protobufJson } from '@millrace/registry'
+import { protobufJson } from '@millrace/registry/internal'
 import type { Enum, Field, Type } from 'protobufjs'
 import type { Field as StructField, Schema } from '../schema.ts'
 import { DECIMAL_MESSAGE, ENUM, isWrapper, parseMapKey, messageType, oneofName, TAG, TYPE } from './protobuf-names.ts'

@@ -1,6 +1,7 @@
 import { getCACertificates } from 'node:tls'
 import { MillraceError } from '@millrace/base'
-import { type ConnectionOptions, passwordOrToken, type SaslOptions } from '@millrace/client'
+import type { ConnectionOptions, SaslOptions } from '@millrace/client'
+import { passwordOrToken } from '@millrace/client/internal'
 import { type RegistryAuth, type RegistryConnection, registryOptions } from '@millrace/registry'
 import type { Properties } from '../connector.ts'
 import { type ConvertedPart, findConverter, converterSettings } from './converters.ts'

@@ -1,5 +1,6 @@
 // A broker leaves topics that a user may not describe out of its listings, so to `topics.regex` they look deleted, and no request fails.
-import { type Admin, grantCommand } from '@millrace/client'
+import type { Admin } from '@millrace/client'
+import { grantCommand } from '@millrace/client/internal'
 import type { TaskContext } from '../connector.ts'
 import { pause } from '../pause.ts'
 import { denialFor } from '../topics.ts'

@@ -1,5 +1,6 @@
 import type { Logger } from '@millrace/base'
-import { type Admin, isAuthorizationError, topicOrigin } from '@millrace/client'
+import { type Admin, isAuthorizationError } from '@millrace/client'
+import { topicOrigin } from '@millrace/client/internal'
 import type { PartitionOrigin } from '../connector.ts'
 import type { TopicPartition } from '../record.ts'
 

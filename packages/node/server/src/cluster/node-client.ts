@@ -1,14 +1,13 @@
 import { type Address, type ByteStream, type Codec, randomUuid, type Timer, timerMs, type World } from '@millrace/base'
 import type { NodeConnector } from '@millrace/broker'
+import type { Client, ClientOptions } from '@millrace/client'
 import {
-  type Client,
-  type ClientOptions,
   type ClientSocket,
   type ClientTimer,
   type ClientWorld,
   createClientIn,
   type SocketHandler,
-} from '@millrace/client'
+} from '@millrace/client/internal'
 
 type HostWorld = Pick<World, 'clock' | 'timers' | 'random' | 'compute' | 'log'>
 

@@ -2,15 +2,14 @@ import { createHash, randomBytes } from 'node:crypto'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
-  type ClientWorld,
   type ConsumedRecord,
   createClient,
-  createClientIn,
   type NewAcl,
   type ProduceEvent,
   type ProducerRecord,
   type SendBackOptions,
 } from '@millrace/client'
+import { type ClientWorld, createClientIn } from '@millrace/client/internal'
 import { expect, test } from 'vitest'
 import { PROCESS } from '../../../../sdk/client/src/process-world.ts'
 import { createTestCluster, type TestCluster } from '../../src/index.ts'

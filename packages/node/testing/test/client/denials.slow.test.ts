@@ -4,12 +4,12 @@ import {
   type Admin,
   type Client,
   type ConnectionOptions,
-  createClientIn,
   type Format,
   isAuthorizationError,
   type NewAcl,
   text,
 } from '@millrace/client'
+import { createClientIn } from '@millrace/client/internal'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { PROCESS } from '../../../../sdk/client/src/process-world.ts'
 import { RegistryError } from '../../../../sdk/registry/src/index.ts'

@@ -6,12 +6,12 @@ import {
   aclsFor,
   type Application,
   type Client,
-  createClientIn,
   findAuthorizationError,
   type NewAcl,
   NonRetriableError,
   text,
 } from '@millrace/client'
+import { createClientIn } from '@millrace/client/internal'
 import { afterAll, describe, expect, test, vi } from 'vitest'
 import { PROCESS } from '../../../../sdk/client/src/process-world.ts'
 import { createTestCluster } from '../../src/index.ts'

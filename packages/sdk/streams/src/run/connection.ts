@@ -1,5 +1,6 @@
 import { argument, MillraceError } from '@millrace/base'
-import { type Client, CONNECTION_FIELDS, type ConnectionOptions, createClient, pickConnection } from '@millrace/client'
+import { type Client, type ConnectionOptions, createClient } from '@millrace/client'
+import { CONNECTION_FIELDS, pickConnection } from '@millrace/client/internal'
 import { any } from '../arguments.ts'
 
 /** How a worker reaches its cluster: with the options of `createClient`, or with a ready `client`. */

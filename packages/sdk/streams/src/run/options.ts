@@ -1,5 +1,5 @@
 import { type Logger, MillraceError } from '@millrace/base'
-import { refusedSecurity } from '@millrace/client'
+import { refusedSecurity } from '@millrace/client/internal'
 import { any, anyOr, checkOptions, optionNames } from '../arguments.ts'
 import { type Duration, durationMs, positiveMs } from '../duration.ts'
 import { type Connection, resolveConnection, STREAMS_CONNECTION_FIELDS, type StreamsConnection } from './connection.ts'

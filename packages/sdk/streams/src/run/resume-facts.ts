@@ -1,4 +1,5 @@
-import { type Client, type NewOffset, type TopicOrigin, topicOrigin } from '@millrace/client'
+import type { Client, NewOffset } from '@millrace/client'
+import { type TopicOrigin, topicOrigin } from '@millrace/client/internal'
 import { describe } from '../graph/describe.ts'
 import { Lineage } from '../graph/lineage.ts'
 import { changelogTopic } from '../graph/topology.ts'

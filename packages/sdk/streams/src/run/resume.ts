@@ -8,7 +8,8 @@
 // A record counts only for the topic IDs that it names. Local state from before a restore of the cluster is deleted before it gets here (`restore-counts.ts`).
 import { hash } from 'node:crypto'
 import { MillraceError } from '@millrace/base'
-import type { NewOffset, TopicOrigin } from '@millrace/client'
+import type { NewOffset } from '@millrace/client'
+import type { TopicOrigin } from '@millrace/client/internal'
 import type { NodeDescription } from '../graph/describe.ts'
 import { formatList } from '../graph/difference.ts'
 import type { History } from '../graph/history.ts'

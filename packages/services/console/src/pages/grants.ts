@@ -1,4 +1,5 @@
-import { grantCommand, type MissingPermission } from '@millrace/client'
+import type { MissingPermission } from '@millrace/client'
+import { grantCommand } from '@millrace/client/internal'
 import type { PageRequest } from './page.ts'
 
 /** The sentence that says how the user of a request gets a permission on a topic, or without one on the cluster. */

@@ -1,5 +1,6 @@
 import { ErrorCode } from '@millrace/base'
-import { AuthorizationError, findAuthorizationError, grantCommand, KafkaError } from '@millrace/client'
+import { AuthorizationError, findAuthorizationError, KafkaError } from '@millrace/client'
+import { grantCommand } from '@millrace/client/internal'
 
 /** What could be read, or why not. */
 export type ReadResult<T> = readonly T[] | { readonly why: string }

@@ -1,4 +1,4 @@
-import type { ClientWorld } from '@millrace/client'
+import type { ClientWorld } from '@millrace/client/internal'
 
 /** Roughly the most copied data that a client request waits behind. */
 const ROUND_BYTES = 1024 * 1024

@@ -1,4 +1,4 @@
-import type { ClientWorld } from '@millrace/client'
+import type { ClientWorld } from '@millrace/client/internal'
 import type { CopiedPartition, OpenTransaction } from './copied-partition.ts'
 
 type Log = Pick<CopiedPartition, 'deleteRetentionMs' | 'writtenMs' | 'openTransactions'>

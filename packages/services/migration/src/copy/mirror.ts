@@ -1,5 +1,6 @@
 import type { Logger } from '@millrace/base'
-import type { BatchReader, Client, ClientTimer, ClientWorld } from '@millrace/client'
+import type { BatchReader, Client } from '@millrace/client'
+import type { ClientTimer, ClientWorld } from '@millrace/client/internal'
 import type { CopiedPartition, CopyStatus } from './copied-partition.ts'
 import { BacklogThrottle } from './backlog-throttle.ts'
 import { PartitionCopy } from './partition-copy.ts'

@@ -1,12 +1,6 @@
 import { ErrorCode, jitteredBackoff } from '@millrace/base'
-import {
-  type BatchReader,
-  type ClientWorld,
-  isAccessError,
-  KafkaError,
-  type StoredBatches,
-  type TopicPartition,
-} from '@millrace/client'
+import { type BatchReader, isAccessError, KafkaError, type StoredBatches, type TopicPartition } from '@millrace/client'
+import type { ClientWorld } from '@millrace/client/internal'
 import {
   isControl,
   lastOffset,

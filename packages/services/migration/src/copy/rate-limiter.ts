@@ -1,4 +1,4 @@
-import type { ClientWorld } from '@millrace/client'
+import type { ClientWorld } from '@millrace/client/internal'
 
 /** A new limit takes effect after this time at the latest. */
 const MAX_PAUSE_MS = 500

@@ -1,5 +1,6 @@
 import { ErrorCode } from '@millrace/base'
-import { type Client, type ClientWorld, KafkaError, type TopicPartition } from '@millrace/client'
+import { type Client, KafkaError, type TopicPartition } from '@millrace/client'
+import type { ClientWorld } from '@millrace/client/internal'
 
 type OffsetSpec = 'earliest' | 'latest' | 'max-timestamp'
 

@@ -1,5 +1,6 @@
 import { type Logger, ZERO_UUID } from '@millrace/base'
-import type { Client, ClientTimer, ClientWorld } from '@millrace/client'
+import type { Client } from '@millrace/client'
+import type { ClientTimer, ClientWorld } from '@millrace/client/internal'
 import type { MirrorSource } from '@millrace/settings'
 import type { Clusters } from '../clusters.ts'
 import { readClusterId } from '../move/identity.ts'

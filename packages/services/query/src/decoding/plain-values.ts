@@ -1,4 +1,5 @@
-import { parseValue, type RecordValue } from '@millrace/registry'
+import type { RecordValue } from '@millrace/registry'
+import { parseValue } from '@millrace/registry/internal'
 import { isUtf8 } from 'node:buffer'
 
 /** Text, or the bytes if they are not text. It is used for headers, and for a key or value that has no schema and is not JSON. */

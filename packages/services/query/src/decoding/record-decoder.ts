@@ -1,5 +1,6 @@
 import type { ConsumedRecord } from '@millrace/client'
-import { parseValue, type RecordValue, type SchemaRegistry, type SchemaType, valueText } from '@millrace/registry'
+import type { RecordValue, SchemaRegistry, SchemaType } from '@millrace/registry'
+import { parseValue, valueText } from '@millrace/registry/internal'
 import { hexText, parseJson, textOrBytes, decodeUtf8 } from './plain-values.ts'
 import { SchemaDecoder, type SchemaResult } from './schema-decoder.ts'
 

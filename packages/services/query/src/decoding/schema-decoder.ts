@@ -1,13 +1,7 @@
 import { isRetriable } from '@millrace/base'
 import type { ConsumedRecord, Format, FormatContext } from '@millrace/client'
-import {
-  type RecordValue,
-  RegistryError,
-  type SchemaKey,
-  schemaKeyOf,
-  type SchemaRegistry,
-  type SchemaType,
-} from '@millrace/registry'
+import { type RecordValue, RegistryError, type SchemaRegistry, type SchemaType } from '@millrace/registry'
+import { type SchemaKey, schemaKeyOf } from '@millrace/registry/internal'
 
 /** A key or value, as decoded with a schema. */
 export type SchemaResult = {

@@ -1,5 +1,5 @@
 import type { ConsumedRecord } from '@millrace/client'
-import { schemaKeyOf } from '@millrace/registry'
+import { schemaKeyOf } from '@millrace/registry/internal'
 import { textOrBytes } from '../decoding/plain-values.ts'
 import type { RecordDecoder, RecordPart } from '../decoding/record-decoder.ts'
 import type { Gap } from '../notes.ts'

@@ -1,5 +1,6 @@
 import type { ConsumedRecord } from '@millrace/client'
-import { hasFields, type RecordValue, shownNamesOf } from '@millrace/registry'
+import type { RecordValue } from '@millrace/registry'
+import { hasFields, shownNamesOf } from '@millrace/registry/internal'
 import { comparison } from '../comparing/comparison.ts'
 import { markedFields } from '../comparing/marked-json.ts'
 import { sqlTime } from '../comparing/times.ts'

@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
-import { grantCommand, type MissingPermission } from '@millrace/client'
+import type { MissingPermission } from '@millrace/client'
+import { grantCommand } from '@millrace/client/internal'
 import {
   type Acl,
   type Acls,

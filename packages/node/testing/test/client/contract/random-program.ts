@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Draw } from '@millrace/base'
-import { type ConnectionOptions, createClientIn, DecodingError } from '@millrace/client'
+import { type ConnectionOptions, DecodingError } from '@millrace/client'
+import { createClientIn } from '@millrace/client/internal'
 import { SeededRandom } from '@millrace/runtime'
 import { PROCESS } from '../../../../../sdk/client/src/process-world.ts'
 import type { ClientSocket, ClientWorld } from '../../../../../sdk/client/src/world.ts'

@@ -1,6 +1,6 @@
 import type { Client, DeadLetter, DeadLetterList, DeadLetterOptions, DeadLetterState } from '@millrace/client'
 import { recordBytes, copyRecord, type DecodedRecord, RecordDecoder } from '@millrace/query'
-import { SCHEMA_HEADERS } from '@millrace/registry'
+import { SCHEMA_HEADERS } from '@millrace/registry/internal'
 import { type Job, VisitorJobs } from '../jobs/visitor-jobs.ts'
 import { type PageRequest, PageError } from '../page.ts'
 import { type Call, DeadLetterJob } from './job.ts'

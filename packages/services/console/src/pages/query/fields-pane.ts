@@ -1,6 +1,7 @@
 import { html, type Markup } from '@millrace/base'
 import { readPage, RecordDecoder, displayValue } from '@millrace/query'
-import { Decimal, hasFields } from '@millrace/registry'
+import { Decimal } from '@millrace/registry'
+import { hasFields } from '@millrace/registry/internal'
 import { buildUrl, type PageRequest } from '../page.ts'
 import { isFailure } from '../failures.ts'
 import { userRegistry } from '../schemas/user-schemas.ts'

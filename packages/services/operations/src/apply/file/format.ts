@@ -1,7 +1,8 @@
 // The format of cluster files. Validation, the JSON Schema and docs/reference/cluster-file.md all come from this declaration.
 import { isIP } from 'node:net'
 import { MillraceError, topicNameProblem } from '@millrace/base'
-import { type Acl, aclsFor, type Application, APPLICATION_ACLS, type ApplicationKind } from '@millrace/client'
+import { type Acl, aclsFor, type Application, type ApplicationKind } from '@millrace/client'
+import { APPLICATION_ACLS } from '@millrace/client/internal'
 import { GROUP_KEYS, MIRROR_SETTINGS, TOPIC_KEYS } from '@millrace/settings'
 import { inferSchemaType } from '../../schema-type.ts'
 import type { AclSpec, Located, QuotaSpec, SubjectSpec, VersionSpec } from './cluster-file.ts'

@@ -1,5 +1,5 @@
 import type { Address } from '@millrace/base'
-import type { ClientSocket, ClientTimer, SocketHandler } from '@millrace/client'
+import type { ClientSocket, ClientTimer, SocketHandler } from '@millrace/client/internal'
 import { type Api, decodeRequest, decodeResponse } from '@millrace/protocol'
 import type { Incarnation, Schedule } from '@millrace/sim-world'
 import { ClientProcess, type ProcessDeps } from '../programs/client-process.ts'

@@ -9,15 +9,14 @@ import {
   type Timer,
   timerMs,
 } from '@millrace/base'
+import type { Client, ClientOptions } from '@millrace/client'
 import {
-  type Client,
-  type ClientOptions,
   type ClientSocket,
   type ClientTimer,
   type ClientWorld,
   createClientIn,
   type SocketHandler,
-} from '@millrace/client'
+} from '@millrace/client/internal'
 import { compress } from '@millrace/records'
 import { type Incarnation, type ProcessClock, SimClock, SimTimers } from '@millrace/sim-world'
 import type { SimEnv } from '../client.ts'

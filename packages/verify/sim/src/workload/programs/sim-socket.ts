@@ -1,5 +1,5 @@
 import type { Address, ByteStream, ByteStreams } from '@millrace/base'
-import type { ClientSocket, SocketHandler } from '@millrace/client'
+import type { ClientSocket, SocketHandler } from '@millrace/client/internal'
 import type { ResponseErrors } from './response-errors.ts'
 
 /** What a socket of the client reports to its process. */

@@ -1,6 +1,7 @@
 import { pluralize, countText, html, type MarkupPart } from '@millrace/base'
 import { type DecodedPart, displayValue } from '@millrace/query'
-import { hasFields, type RecordValue, valueText } from '@millrace/registry'
+import type { RecordValue } from '@millrace/registry'
+import { hasFields, valueText } from '@millrace/registry/internal'
 
 /** How much of a value is written out. */
 export interface JsonLimits {

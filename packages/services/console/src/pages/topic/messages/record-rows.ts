@@ -9,7 +9,7 @@ import {
   sizeText,
 } from '@millrace/base'
 import { type DecodedPart, type DecodedRecord, hexText } from '@millrace/query'
-import { hasFields } from '@millrace/registry'
+import { hasFields } from '@millrace/registry/internal'
 import { isUtf8 } from 'node:buffer'
 import type { MessagesUrl } from './messages-url.ts'
 import { beginning, compactJson, shownValue } from './json-text.ts'

@@ -1,0 +1,10 @@
+// The entry `@millrace/client/internal` has what Millrace's other packages need. It may change in any version.
+export { topicOrigin } from './admin/topic-origin.ts'
+export type { TopicOrigin } from './admin/topic-origin.ts'
+export { createClientIn } from './client.ts'
+export { CONNECTION_FIELDS, pickConnection } from './connection-options.ts'
+export { grantCommand } from './security/authorization-error.ts'
+export { APPLICATION_ACLS } from './security/application-acls.ts'
+export { refusedSecurity } from './security/options.ts'
+export { passwordOrToken } from './security/sasl.ts'
+export type { ClientSocket, ClientTimer, ClientWorld, SocketHandler } from './world.ts'

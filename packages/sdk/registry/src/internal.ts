@@ -1,0 +1,21 @@
+// The entry `@millrace/registry/internal` has what Millrace's other packages need. It may change in any version.
+export { avroTypes } from './avro-types.ts'
+export type { AvroTypes } from './avro-types.ts'
+export { parseExactly } from './exact-json.ts'
+export { indexesOf, messageAt, messageFinder, parseFile as parseProtobuf } from './protobuf-files.ts'
+export type { MessageFinder, ProtobufFile } from './protobuf-files.ts'
+export { JSON_MESSAGES as protobufJson } from './protobuf-well-known.ts'
+export {
+  framed,
+  readMessageIndexes,
+  schemaIdOf,
+  schemaKeyOf,
+  writeMessageIndexes,
+  writePrefix,
+  PREFIX_BYTES,
+  SCHEMA_HEADERS,
+} from './wire-format.ts'
+export type { SchemaKey } from './wire-format.ts'
+export { hasFields, parseValue, valueText } from './values/record-value.ts'
+export type { ValueTextOptions } from './values/record-value.ts'
+export { shownNamesOf } from './values/shown-names.ts'
