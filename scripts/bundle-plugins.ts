@@ -65,11 +65,11 @@ function lazyPackage(specifier) {
     })
 }`
 
-/** Changes code within its lines, so that the source map remains good for stack traces. */
+/** Changes the code of the files that contain `filter`. */
 function inPlace(name: string, change: (code: string) => string, filter: string | RegExp): Plugin {
   return {
     name,
-    transform: { filter: { code: filter }, handler: (code) => ({ code: change(code), map: null }) },
+    transform: { filter: { code: filter }, handler: (code) => change(code) },
   }
 }
 

@@ -3,12 +3,12 @@
 // They are written as CommonJS, which both kinds of modules can import, so that a project with both has each type once.
 import { readFileSync } from 'node:fs'
 import { dirname, join, posix } from 'node:path'
-import { publicEntry, workspaceName } from './workspace.ts'
+import { entryOf, installedSpecifier, publicEntry, workspaceName } from './workspace.ts'
 
-// The compiler writes every import and export in one line, in these forms.
+// The compiler writes every import and export in these forms, and in one line unless its names have comments.
 const NAMES = /^(import|export)( type)? \{ (.*?),? \} from '(@millrace\/[^']+)';$/gm
 const TYPE_IN_EXPRESSION = /\bimport\("(@millrace\/[^"]+)"\)\.(\w+)/g
-const SPECIFIER = /(^(?:import|export) .* from '|\bimport\(")([^'"]+)(?=['"])/gm
+const SPECIFIER = /(^\w.* from '|\bimport\(")([^'"]+)(?=['"])/gm
 const REEXPORT = /^export(?: type)? (?:\*|\{ (.*?),? \}) from '(\.\.?\/.*)';$/gm
 const DECLARED = /^export (?:declare )?(?:abstract )?(?:class|const|function|interface|type) (\w+)/gm
 
@@ -34,11 +34,9 @@ export class Declarations {
   constructor(compiled: (name: string) => string, entries: readonly string[], provided: ReadonlyMap<string, string>) {
     this.compiled = compiled
     this.provided = provided
-    this.entries = new Map(
-      entries.map((directory) => [`${directory}/index.d.ts`, `${directory}/${publicEntry(directory)}.d.ts`]),
-    )
+    this.entries = new Map(entries.map((entry) => [`${entry}.d.ts`, `${publicEntry(entry)}.d.ts`]))
     this.open = [...this.entries.keys()]
-    for (const path of this.open) this.files.set(path, "export * from './index.cjs';\n")
+    for (const path of this.open) this.files.set(path, `export * from './${posix.basename(path, '.d.ts')}.cjs';\n`)
     for (let path = this.open.pop(); path !== undefined; path = this.open.pop()) {
       const written = path.replace(/ts$/, 'cts')
       if (!this.files.has(written)) this.files.set(written, this.rewriteImports(path))
@@ -78,10 +76,10 @@ export class Declarations {
   }
 
   private findSite(specifier: string, name: string): DeclarationSite {
-    const directory = workspaceName(specifier) as string
-    let sites = this.sites.get(directory)
-    if (sites === undefined) this.sites.set(directory, (sites = this.exportSites(`${directory}/index.ts`)))
-    return sites.get(name) ?? { path: `${directory}/index.ts`, name }
+    const path = `${entryOf(specifier)}.ts`
+    let sites = this.sites.get(path)
+    if (sites === undefined) this.sites.set(path, (sites = this.exportSites(path)))
+    return sites.get(name) ?? { path, name }
   }
 
   /** Where each name that a file exports is declared. */
@@ -104,7 +102,7 @@ export class Declarations {
       this.open.push(posix.join(dirname(from), specifier).replace(/\.ts$/, '.d.ts'))
       return specifier.replace(/\.ts$/, '.cjs')
     }
-    const external = this.provided.get(workspaceName(specifier) ?? '') ?? specifier
+    const external = installedSpecifier(specifier, this.provided)
     this.imports.add(external)
     return external
   }

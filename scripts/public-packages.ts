@@ -3,19 +3,21 @@
 // most of the time of an import on finding and opening files. Packages of the registry are not bundled, but remain dependencies (except in `s3-bundle.ts`).
 // Each library is written twice, as an ES module and as CommonJS.
 import { execFileSync } from 'node:child_process'
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { tmpdir } from 'node:os'
-import { dirname, join, posix, relative } from 'node:path'
+import { dirname, join, posix } from 'node:path'
 import { type OutputChunk, type OutputOptions, rolldown } from 'rolldown'
 import { BUNDLED_REQUIRE, lazyPackages, findLazyPackages, moduleUrl, readableImports } from './bundle-plugins.ts'
 import { Declarations } from './declarations.ts'
 import { KAFKAJS_MANIFEST, writeKafkajsLayout } from './kafkajs-layout.ts'
-import { launcher, nodeCheck } from './node-check.ts'
+import { nodeCheck, nodeRefusal } from './node-check.ts'
 import { commitStamp } from './release/commit-stamp.ts'
+import { repositoryFields, withoutRelativeLinks } from './repository.ts'
 import { bundledS3, S3_BUNDLE, writeS3Bundle } from './s3-bundle.ts'
 import {
   exportedPackages,
+  installedSpecifier,
   libraryExport,
   libraryTypes,
   type Manifest,
@@ -42,6 +44,11 @@ type Provided = ReadonlyMap<string, string>
 /** Source files, by their path in `dist` without its extension. */
 type Input = Readonly<Record<string, string>>
 
+interface InternalEntry {
+  readonly subpath: string
+  readonly entry: readonly [name: string, file: string]
+}
+
 export class PackageBuilder {
   private readonly root: string
   private readonly engines: string
@@ -64,11 +71,13 @@ export class PackageBuilder {
 
   /** Writes the files of `millrace`. It contains everything and depends on no other package of the workspace, so that git is enough to install it. */
   async millrace(target: string): Promise<void> {
-    const entries = exportedPackages(readManifest(this.root))
+    const entries = exportedPackages(readManifest(this.root)).map((name) => `${name}/index`)
     // The command line starts processes with these files, in the directory above its code.
     const programs = { main: this.source(COMMAND_LINE, 'main.js'), ...this.queryEngine }
     await this.write(target, entries, new Map(), programs)
-    writeFileSync(join(target, 'dist', 'millrace.cjs'), launcher(this.engines), { mode: 0o755 })
+    const launcher = readFileSync(join(this.root, 'scripts', 'launcher.cjs'))
+    writeFileSync(join(target, 'dist', 'millrace.cjs'), launcher, { mode: 0o755 })
+    writeFileSync(join(target, 'dist', 'node-check.cjs'), `module.exports = ${nodeRefusal(this.engines)}\n`)
     writeFileSync(join(target, 'dist', COMMAND_LINE, 'index.cjs'), "module.exports = require('./index.js')\n")
   }
 
@@ -76,17 +85,17 @@ export class PackageBuilder {
   async all(target: string): Promise<readonly string[]> {
     const millrace = join(target, 'millrace')
     await this.millrace(millrace)
-    this.describe(this.root, millrace, {})
+    this.describe(COMMAND_LINE, millrace, {})
     await this.kafkajs(join(target, KAFKAJS))
     const directories = [millrace, join(target, KAFKAJS)]
     for (const [name, { manifest }] of this.packages) {
       if (manifest.private === true || name === KAFKAJS) continue
       const directory = join(target, name)
       const provided = this.providedTo(manifest)
-      const entries = provided.has(SHARED) ? [name] : [name, SHARED]
+      const entries = [`${name}/index`, ...this.internalEntries(name, provided).map(({ entry }) => entry.join('/'))]
       const programs = this.contains(name, 'query', provided) ? this.queryEngine : {}
       const imports = await this.write(directory, entries, provided, programs)
-      this.describe(this.packageDirectory(name), directory, this.installed(name, provided, imports))
+      this.describe(name, directory, this.installed(name, provided, imports))
       directories.push(directory)
     }
     return directories
@@ -101,13 +110,22 @@ export class PackageBuilder {
       'client/index': this.source('client', 'index.ts'),
     }
     const chunks = await this.writeCommonJs(dist, input, new Map())
-    this.writeDeclarations(dist, [KAFKAJS, 'client'], new Map())
+    this.writeDeclarations(dist, ['kafkajs/index', 'client/index'], new Map())
     writeKafkajsLayout(target, (chunks.find(({ name }) => name === 'kafkajs/index') as OutputChunk).exports)
     const packages = externalImports(chunks)
       .filter((name) => !isBuiltin(name))
       .sort()
     const dependencies = Object.fromEntries(packages.map((name) => [name, this.version(name, KAFKAJS)]))
-    this.describe(this.packageDirectory(KAFKAJS), target, { ...KAFKAJS_MANIFEST, dependencies })
+    this.describe(KAFKAJS, target, { ...KAFKAJS_MANIFEST, dependencies })
+  }
+
+  /** The entries of a package that exist for the other packages, each with its subpath in `exports`. */
+  private internalEntries(name: string, provided: Provided): InternalEntry[] {
+    const entries: InternalEntry[] = []
+    if (this.packages.get(name)?.manifest.exports?.['./internal'])
+      entries.push({ subpath: 'internal', entry: [name, 'internal'] })
+    if (!provided.has(SHARED)) entries.push({ subpath: `internal/${SHARED}`, entry: [SHARED, 'index'] })
+    return entries
   }
 
   /** The program that runs the statements of queries. */
@@ -140,7 +158,7 @@ export class PackageBuilder {
     return provided
   }
 
-  /** Bundles the entry points into `dist` and returns the specifiers that are left. */
+  /** Bundles entries such as `client/index` into `dist` and returns the specifiers that are left. */
   private async write(
     target: string,
     entries: readonly string[],
@@ -149,10 +167,11 @@ export class PackageBuilder {
   ): Promise<ReadonlySet<string>> {
     const dist = join(target, 'dist')
     rmSync(dist, { recursive: true, force: true })
-    const inputOf = (names: readonly string[]): Input =>
-      Object.fromEntries(names.map((name) => [`${name}/index`, this.source(name, `${publicEntry(name)}.ts`)]))
+    const sourceOf = (entry: string): string => this.source(posix.dirname(entry), `${posix.basename(entry)}.ts`)
+    const inputOf = (some: readonly string[]): Input =>
+      Object.fromEntries(some.map((entry) => [entry, sourceOf(publicEntry(entry))]))
     const chunks = await this.writeModules(dist, { ...inputOf(entries), ...programs }, provided)
-    await this.writeCommonJs(dist, inputOf(entries.filter((name) => name !== COMMAND_LINE)), provided)
+    await this.writeCommonJs(dist, inputOf(entries.filter((entry) => entry !== `${COMMAND_LINE}/index`)), provided)
     const imports = this.writeDeclarations(dist, entries, provided)
     // The code that reads peer.proto looks for it two directories above itself.
     const needsProto = chunks.some(({ code }) => code.includes('/peer.proto'))
@@ -186,9 +205,6 @@ export class PackageBuilder {
       chunkFileNames: 'chunks/[name]-[hash].js',
       banner: ({ fileName }) =>
         `import "./${posix.relative(posix.dirname(fileName), BUNDLED_REQUIRE.file)}"; ${nodeCheck(this.engines)}`,
-      sourcemap: true,
-      // The map contains the sources. Their paths show where they are in the repository.
-      sourcemapPathTransform: (path, map) => relative(this.root, join(dirname(map), path)),
     })
     writeFileSync(join(dist, BUNDLED_REQUIRE.file), BUNDLED_REQUIRE.code)
     return chunks
@@ -216,6 +232,7 @@ export class PackageBuilder {
       isCommonJs && specifier === ONLY_MODULE ? null : this.resolve(specifier, provided)
     const bundle = await rolldown({
       input,
+      cwd: this.root,
       platform: 'node',
       transform: { target: 'node22' },
       // Files only declare things, so one whose exports are unused can be left out.
@@ -230,7 +247,9 @@ export class PackageBuilder {
         { name: 'workspace', resolveId },
       ],
     })
-    const { output } = await bundle.write(options)
+    // The code keeps its names and says which source file each part is from, so stack traces need no source maps.
+    // Editors read doc comments from the declarations.
+    const { output } = await bundle.write({ ...options, comments: { jsdoc: false } })
     await bundle.close()
     return output.filter((file) => file.type === 'chunk')
   }
@@ -248,12 +267,12 @@ export class PackageBuilder {
   private resolve(specifier: string, provided: Provided): string | { id: string; external: true } | null {
     if (/^(?:[./]|node:|[A-Za-z]:|\0|@oxc-project\/)/.test(specifier)) return null
     const directory = workspaceName(specifier)
-    const external = directory === null ? specifier : provided.get(directory)
-    if (external !== undefined) return { id: external, external: true }
+    if (directory === null || provided.has(directory))
+      return { id: installedSpecifier(specifier, provided), external: true }
     const entry = `.${specifier.slice(`@millrace/${directory}`.length)}`
-    const path = this.packages.get(directory as string)?.manifest.exports?.[entry]
+    const path = this.packages.get(directory)?.manifest.exports?.[entry]
     if (typeof path !== 'string') throw new Error(`${specifier} is not among the exports of its package`)
-    return join(this.packageDirectory(directory as string), path)
+    return join(this.packageDirectory(directory), path)
   }
 
   private packageDirectory(name: string, root = this.root): string {
@@ -268,7 +287,8 @@ export class PackageBuilder {
 
   /** The fields that differ between the workspace, which runs sources, and the installed package. */
   private installed(name: string, provided: Provided, imports: ReadonlySet<string>): Partial<Manifest> {
-    const hasShared = !provided.has(SHARED)
+    const internal = this.internalEntries(name, provided)
+    const types = Object.fromEntries(internal.map(({ subpath, entry }) => [subpath, libraryTypes(...entry)]))
     const names = Array.from(imports, (specifier) => specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/'))
     const packages = [...new Set(names)].filter((name) => !name.startsWith('node:')).sort()
     return {
@@ -276,10 +296,10 @@ export class PackageBuilder {
       types: `./dist/${name}/index.d.ts`,
       exports: {
         '.': libraryExport(name),
-        ...(hasShared ? { [`./internal/${SHARED}`]: libraryExport(SHARED) } : {}),
+        ...Object.fromEntries(internal.map(({ subpath, entry }) => [`./${subpath}`, libraryExport(...entry)])),
         './package.json': './package.json',
       },
-      ...(hasShared ? { typesVersions: { '*': { [`internal/${SHARED}`]: libraryTypes(SHARED) } } } : {}),
+      ...(internal.length > 0 ? { typesVersions: { '*': types } } : {}),
       sideEffects: [`./dist/${BUNDLED_REQUIRE.file}`],
       dependencies: Object.fromEntries(packages.map((one) => [one, this.version(one, name)])),
     }
@@ -294,10 +314,15 @@ export class PackageBuilder {
     return found
   }
 
-  private describe(from: string, to: string, changes: object): void {
-    const { scripts: _, devDependencies: __, ...manifest } = readManifest(from)
-    writeFileSync(join(to, 'package.json'), `${JSON.stringify({ ...manifest, ...changes }, null, 2)}\n`)
-    cpSync(join(from, 'README.md'), join(to, 'README.md'))
+  /** Writes the manifest, the README and the license. The command line is published with the root's manifest. */
+  private describe(name: string, to: string, changes: object): void {
+    const { directory, manifest: own } = this.packages.get(name) as Package
+    const source = name === COMMAND_LINE ? readManifest(this.root) : own
+    const { scripts: _, devDependencies: __, packageManager: ___, ...kept } = source
+    const manifest = { ...kept, ...repositoryFields(directory), ...changes }
+    writeFileSync(join(to, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`)
+    const readme = readFileSync(join(this.root, directory, 'README.md'), 'utf8')
+    writeFileSync(join(to, 'README.md'), withoutRelativeLinks(readme, directory))
     cpSync(join(this.root, 'LICENSE'), join(to, 'LICENSE'))
   }
 }

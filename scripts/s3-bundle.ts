@@ -31,6 +31,7 @@ export async function writeS3Bundle(input: string, dist: string): Promise<void> 
     file: join(dist, 'chunks', S3_BUNDLE),
     format: 'cjs',
     strict: true,
+    comments: { jsdoc: false },
     codeSplitting: false,
     dynamicImportInCjs: false,
   })

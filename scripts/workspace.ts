@@ -16,6 +16,7 @@ export interface Manifest {
   readonly typesVersions?: { readonly '*': Readonly<Record<string, readonly string[]>> }
   readonly sideEffects?: boolean | readonly string[]
   readonly bin?: Readonly<Record<string, string>>
+  readonly packageManager?: string
   readonly main?: string
   readonly engines?: Readonly<Record<string, string>>
   readonly types?: string
@@ -31,19 +32,30 @@ export type Conditions = Readonly<Record<string, string>>
  * How a library is exported. Node, bundlers and Bun can require an ES module, and get that one, so that a program has each class once. CommonJS is for
  * loaders that cannot, such as jest's.
  */
-export function libraryExport(name: string): Conditions {
-  const file = `./dist/${name}/index.js`
-  return { 'module-sync': file, module: file, bun: file, require: `./dist/${name}/index.cjs`, default: file }
+export function libraryExport(name: string, entry = 'index'): Conditions {
+  const file = `./dist/${name}/${entry}.js`
+  return { 'module-sync': file, module: file, bun: file, require: `./dist/${name}/${entry}.cjs`, default: file }
 }
 
 /** The entry of a library in `typesVersions`. TypeScript 5 with `module: commonjs` reads that instead of `exports`. */
-export function libraryTypes(name: string): readonly string[] {
-  return [`./dist/${name}/index.d.ts`]
+export function libraryTypes(name: string, entry = 'index'): readonly string[] {
+  return [`./dist/${name}/${entry}.d.ts`]
 }
 
-/** The name, without its extension, of the source file with what users import from a package. The `index.ts` of `connect` also has the worker. */
-export function publicEntry(name: string): string {
-  return name === 'connect' ? 'public' : 'index'
+/** The entry that a specifier of the workspace imports, such as `client/index` or `client/internal`. */
+export function entryOf(specifier: string): string {
+  const [, name, file = 'index'] = specifier.split('/')
+  return `${name}/${file}`
+}
+
+/** The entry of the workspace that is published as `entry`. The `index.ts` of `connect` also has the worker. */
+export function publicEntry(entry: string): string {
+  return entry === 'connect/index' ? 'connect/public' : entry
+}
+
+/** The specifier in an installed package. `provided` has the workspace's packages that come from a dependency. */
+export function installedSpecifier(specifier: string, provided: ReadonlyMap<string, string>): string {
+  return specifier.replace(/^@millrace\/([^/]+)/, (whole, name: string) => provided.get(name) ?? whole)
 }
 
 /** The packages whose code the package `millrace` exports. */

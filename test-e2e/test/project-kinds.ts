@@ -35,7 +35,12 @@ const LIBRARIES = ['client', 'connect', 'registry', 'streams', 'testing'].flatMa
   `@millrace/${name}`,
   `millrace/${name}`,
 ])
-const EVERYTHING = [...LIBRARIES, '@millrace/client/internal/base']
+const EVERYTHING = [
+  ...LIBRARIES,
+  '@millrace/client/internal',
+  '@millrace/client/internal/base',
+  '@millrace/registry/internal',
+]
   .map((name, at) => `export * as library${at} from '${name}'`)
   .join('\n')
 

@@ -1,0 +1,63 @@
+#!/usr/bin/env node
+// The installed command `millrace`. Versions of Node that are too old for Millrace must be able to run this file, so it
+// uses no syntax or API that Node 12 lacks.
+'use strict'
+const { existsSync, realpathSync } = require('fs')
+const { dirname, join, sep } = require('path')
+const refusal = require('./node-check.cjs')
+
+const NODE_PACKAGE = 'node@24'
+
+/** The executable of the npm package `node`, if a supported version of it is installed beside this one. */
+function findNode() {
+  let path
+  try {
+    path = require.resolve('node/package.json')
+  } catch {
+    return null
+  }
+  const { version, bin } = require(path)
+  return refusal(version) === null ? join(dirname(path), bin.node) : null
+}
+
+/** Prints the npm command that provides a supported Node for this kind of installation. */
+function refuse(node) {
+  const [project] = __dirname.split(`${sep}node_modules${sep}`)
+  // Without `--no-bin-links`, a global installation would collide with the system's own command `node`.
+  const scope = existsSync(join(project, 'package.json')) ? '' : '--global --no-bin-links '
+  console.error(refusal(process.versions.node))
+  if (project.includes(`${sep}_npx${sep}`))
+    console.error(`Upgrade Node, or run: npx --package ${NODE_PACKAGE} --package millrace millrace`)
+  else if (node === null)
+    console.error(`Upgrade Node, or install one for Millrace: npm install ${scope}${NODE_PACKAGE}`)
+  else console.error(`The package node lacks its executable. Run: npm rebuild ${scope}--ignore-scripts=false node`)
+  process.exitCode = 1
+}
+
+/** Runs this command with another Node, and passes on signals, the parent's messages and the exit code. */
+function runWith(node) {
+  // The channel also tells a server when this process is killed, and the server then shuts down.
+  const stdio = ['inherit', 'inherit', 'inherit', 'ipc']
+  const args = [...process.execArgv, __filename, ...process.argv.slice(2)]
+  const child = require('child_process').spawn(node, args, { stdio })
+  // On Windows the console signals the child too, and `kill` would end it without a clean shutdown.
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGUSR2', 'SIGBREAK'])
+    process.on(signal, () => process.platform === 'win32' || child.kill(signal))
+  process.on('message', (message) => child.send(message, () => undefined))
+  process.on('disconnect', () => child.connected && child.disconnect())
+  child.on('error', (error) => {
+    console.error(`Millrace cannot run ${node}: ${error.message}. Reinstall the package node, or upgrade Node.`)
+    process.exit(1)
+  })
+  child.on('exit', (code, signal) => process.exit(code === null ? 128 + require('os').constants.signals[signal] : code))
+}
+
+if (refusal(process.versions.node) === null) {
+  // `main.js` does the same, but too late for Node 22, which starts the thread pool to read that file.
+  if (process.argv[2] === 'server' && !process.env.UV_THREADPOOL_SIZE) process.env.UV_THREADPOOL_SIZE = '54'
+  void import('./main.js')
+} else {
+  const node = findNode()
+  if (node !== null && existsSync(node) && realpathSync(node) !== process.execPath) runWith(node)
+  else refuse(node)
+}
