@@ -19,6 +19,8 @@ export interface BatchSettings {
 
 /** A batch accepts no record that was sent this much later than its first, with which it would expire. */
 const MAX_BATCH_AGE_MS = 1_000
+/** Without linger, records that are this far apart on average do not wait for a response, which would save little. */
+const SPARSE_INTERVAL_MS = 5
 const FIRST_CAPACITY_BYTES = 4_096
 
 /** A broker detects duplicates of the last five batches of an idempotent producer. */
@@ -152,9 +154,15 @@ export class PartitionQueue {
     const { head } = this
     if (this.busy || head === null) return Number.POSITIVE_INFINITY
     const isUrgent = this.full || head.failures > 0 || head.epoch <= flushedEpoch
-    // A batch that is not full waits while others are in flight: a larger batch is cheaper than an additional small one.
-    if (!isUrgent && this.inFlight.length > 0) return Number.POSITIVE_INFINITY
+    if (!isUrgent && this.waitsForResponse(head)) return Number.POSITIVE_INFINITY
     return Math.max(this.notBefore, isUrgent ? 0 : head.openedAt + this.settings.lingerMs)
+  }
+
+  /** A batch that is not full waits while others are in flight, because one large batch is cheaper than two small ones. */
+  private waitsForResponse({ openedAt }: ProducerBatch): boolean {
+    const previous = this.inFlight.at(-1)
+    if (previous === undefined) return false
+    return this.settings.lingerMs > 0 || openedAt - previous.openedAt < previous.count * SPARSE_INTERVAL_MS
   }
 
   /** Removes the next batch and counts it as in flight until `written` or `notWritten` is called. The queue must not be empty. */
