@@ -1,4 +1,4 @@
-import type { ByteHandler, ByteStream } from '@millrace/base'
+import { allocateMessage, type ByteHandler, type ByteStream, recycle } from '@millrace/base'
 import type { DeferredTurns } from '../turns.ts'
 
 /** With more undelivered bytes than this `write` returns false. */
@@ -130,9 +130,11 @@ export class MemoryStream implements ByteStream {
 
   /** Passes a copy to the handler and overwrites it afterwards, so that a handler that keeps the chunk fails in tests. */
   private pass(bytes: Uint8Array): void {
-    const chunk = new Uint8Array(bytes)
+    const chunk = allocateMessage(bytes.length, (size) => Buffer.allocUnsafeSlow(size))
+    chunk.set(bytes)
     this.handler?.data(chunk)
     chunk.fill(OVERWRITTEN)
+    recycle(chunk)
   }
 
   /** Discards parts that cannot be delivered any more. */

@@ -134,7 +134,12 @@ function inProcess(world: World): ServiceLauncher {
   return ({ message: deliver }) => {
     const channel = new Channel((message) => world.timers.endOfTurn(() => deliver(message)))
     runServices(channel, world, NODE_SERVICES)
-    return { send: (message) => world.timers.endOfTurn(() => channel.receive(message)) }
+    return {
+      send(message) {
+        const copy = structuredClone(message)
+        world.timers.endOfTurn(() => channel.receive(copy))
+      },
+    }
   }
 }
 

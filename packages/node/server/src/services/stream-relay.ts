@@ -68,7 +68,7 @@ export class StreamRelay {
       data: (chunk) => {
         const { length } = chunk
         count(length)
-        this.remote.call('data', id, Buffer.from(chunk)).then(
+        this.remote.call('data', id, chunk).then(
           () => count(-length),
           () => this.streams.get(id)?.close(),
         )

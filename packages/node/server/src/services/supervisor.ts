@@ -36,6 +36,7 @@ export type ServiceLauncher = (events: {
 }) => ServiceProcess
 
 export interface ServiceProcess {
+  /** Copies the message before it returns, so the caller may reuse the memory of its bytes. */
   send(message: ChannelMessage): void
   /** Ends the process at once. It is missing if the services run in the node's process, which has no watchdog. */
   readonly kill?: () => void

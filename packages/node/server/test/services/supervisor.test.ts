@@ -54,7 +54,7 @@ async function supervise(name: keyof typeof STARTERS = 'echo') {
     runServices(channel, world, STARTERS)
     return {
       send(sent) {
-        if (!process.isStuck) setImmediate(() => channel.receive(structuredClone(sent)))
+        if (!process.isStuck) setImmediate((copy) => channel.receive(copy), structuredClone(sent))
         else if ('method' in sent && sent.method === 'data') process.unreadChunks++
       },
       kill: () => void (process.isKilled = true),
