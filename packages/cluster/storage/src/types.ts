@@ -208,7 +208,7 @@ export interface PartitionLog extends CompactedLog {
    */
   readVerified(from: number, maxBytes: number, below: number, done: Done<LogSlice>): LogSlice | null
   /** Like `readVerified`, but also below the log start, as long as the log has those segments. */
-  readPinned(from: number, maxBytes: number, below: number, done: Done<LogSlice>): LogSlice | null
+  readPinned(from: number, maxBytes: number, below: number, done: Done<LogSlice>, memory: ReadMemory): LogSlice | null
   /**
    * Reads only from the tail cache, without a copy. The parts are valid until the next append to any log of the directory. Returns null if
    * the cache does not have `from`, or the log cannot be read.

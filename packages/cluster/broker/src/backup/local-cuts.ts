@@ -2,6 +2,7 @@ import {
   ErrorCode,
   IoError,
   LIMITS,
+  onRecycle,
   type ObjectCall,
   type ObjectDone,
   type Timer,
@@ -10,7 +11,7 @@ import {
   type World,
 } from '@millrace/base'
 import { type ClusterImage, mayUpload, type PartitionImage } from '@millrace/metadata'
-import type { LogSlice } from '@millrace/storage'
+import type { LogSlice, ReadMemory } from '@millrace/storage'
 import {
   type Bucket,
   type CutCalls,
@@ -53,6 +54,8 @@ interface LocalCut {
   readonly pinned: BrokerReplica[]
   readonly notes: LogSummary[]
   readonly packs: Map<string, Uint8Array>
+  /** The memory of stored packs. A new buffer for each pack would cause a full garbage collection. */
+  readonly freeBuffers: Uint8Array[]
   readonly holdTimer: Timer
   idleTimer: Timer | null
   runningCalls: number
@@ -131,6 +134,7 @@ export class LocalCuts {
       pinned: [],
       notes: [],
       packs: new Map(),
+      freeBuffers: [],
       holdTimer,
       idleTimer: null,
       runningCalls: 0,
@@ -172,18 +176,21 @@ export class LocalCuts {
 
   private async fill(cut: LocalCut, name: string, ranges: readonly LogRange[]): Promise<readonly Extent[]> {
     const { bucket, tiering } = this.deps
-    const pack = new PackWriter(name)
+    const pack = new PackWriter(name, cut.freeBuffers.pop())
+    const memory = reusedMemory()
     const extents = await pack.fill(ranges, async (range) => {
-      const { bytes, parts } = await this.read(cut, range)
+      const { bytes, parts } = await this.read(cut, range, memory)
       await bucket.call<void>((done) => tiering.uploads.throttle(bytes, () => done(null)))
       return parts
     })
-    cut.packs.set(name, pack.content)
+    const { content } = pack
+    onRecycle(content, () => cut.freeBuffers.push(new Uint8Array(content.buffer)))
+    cut.packs.set(name, content)
     return extents
   }
 
   /** Rejects unless the log still has what it had at the cut. Its leadership may have moved. */
-  private async read(cut: LocalCut, range: LogRange): Promise<LogSlice> {
+  private async read(cut: LocalCut, range: LogRange, memory: ReadMemory): Promise<LogSlice> {
     const replica = this.deps.slots.local(range.topicId, range.partition)
     const unchanged = (): BrokerReplica => {
       this.check(cut.id)
@@ -195,7 +202,7 @@ export class LocalCuts {
     }
     const { log } = unchanged()
     const slice = await this.deps.bucket
-      .call<LogSlice>((done) => this.readLog(log, range, done))
+      .call<LogSlice>((done) => this.readLog(log, range, memory, done))
       .catch((error: Error) => {
         unchanged()
         throw new BackupError(`cannot read ${this.name(range)} at offset ${range.from}: ${error.message}`)
@@ -207,12 +214,18 @@ export class LocalCuts {
   }
 
   /** Even a cached read completes in a later turn, so that uploads never hold up clients. */
-  private readLog(log: BrokerReplica['log'], { from, below }: LogRange, done: ObjectDone<LogSlice>): ObjectCall {
+  private readLog(
+    log: BrokerReplica['log'],
+    { from, below }: LogRange,
+    memory: ReadMemory,
+    done: ObjectDone<LogSlice>,
+  ): ObjectCall {
     const { timers } = this.world
-    const cached = log.readPinned(from, LIMITS.uploadPieceBytes, below, (error, slice) => {
+    const wasRead: ObjectDone<LogSlice> = (error, slice) => {
       timer.cancel()
       done(error, slice)
-    })
+    }
+    const cached = log.readPinned(from, LIMITS.uploadPieceBytes, below, wasRead, memory)
     const timer: Timer =
       cached === null
         ? timers.after(READ_TIMEOUT_US, () =>
@@ -275,6 +288,12 @@ export class LocalCuts {
 }
 
 const NO_SLICE: LogSlice = { parts: [], bytes: 0, nextOffset: 0 }
+
+/** Each read overwrites the result of the previous one. */
+function reusedMemory(): ReadMemory {
+  let buffer = new Uint8Array(0)
+  return { take: (bytes) => (buffer.length < bytes ? (buffer = new Uint8Array(bytes)) : buffer.subarray(0, bytes)) }
+}
 
 function isIntact({ log }: BrokerReplica, pin: CutPin | null, from: number): boolean {
   return pin?.generation === log.generation && from >= Math.max(log.retention.storedStart, pin.purgedEnd)

@@ -252,8 +252,8 @@ export class SegmentedLog extends LogState implements PartitionLog {
     return this.reader.read({ from, maxBytes, below, done, checkCrc: true, memory: UNPOOLED_MEMORY })
   }
 
-  readPinned(from: number, maxBytes: number, below: number, done: Done<LogSlice>): LogSlice | null {
-    return this.reader.read({ from, maxBytes, below, done, checkCrc: true, isPinned: true, memory: UNPOOLED_MEMORY })
+  readPinned(from: number, maxBytes: number, below: number, done: Done<LogSlice>, memory: ReadMemory): LogSlice | null {
+    return this.reader.read({ from, maxBytes, below, done, checkCrc: true, isPinned: true, memory })
   }
 
   peek(from: number, maxBytes: number, below: number): LogSlice | null {

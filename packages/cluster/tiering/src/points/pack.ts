@@ -7,10 +7,12 @@ import type { Extent } from './format.ts'
 export class PackWriter {
   private bytes = 0
   private readonly name: string
-  private buffer = new Uint8Array(0)
+  private buffer: Uint8Array
 
-  constructor(name: string) {
+  /** It overwrites `buffer`, and replaces it if it is too small. */
+  constructor(name: string, buffer: Uint8Array = new Uint8Array(0)) {
     this.name = name
+    this.buffer = buffer
   }
 
   get content(): Uint8Array {

@@ -8,6 +8,7 @@ import {
   type ObjectPage,
   type ObjectQuery,
   type ObjectStore,
+  recycle,
   runStepsAsync,
   type Steps,
   type Timer,
@@ -57,8 +58,14 @@ export class Bucket {
     return this.withRetries((done) => this.store.get(key, range, done))
   }
 
-  put(key: string, bytes: Uint8Array): Promise<void> {
-    return this.withRetries((done) => this.store.put(key, bytes, done))
+  /** Recycles the bytes if the first attempt succeeds. An attempt that has failed may still be reading them. */
+  async put(key: string, bytes: Uint8Array): Promise<void> {
+    let attempts = 0
+    await this.withRetries<void>((done) => {
+      attempts++
+      return this.store.put(key, bytes, done)
+    })
+    if (attempts === 1) recycle(bytes)
   }
 
   remove(key: string): Promise<void> {

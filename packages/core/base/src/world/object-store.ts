@@ -54,6 +54,7 @@ export type ObjectContent = AsyncIterable<readonly Uint8Array[]> | Iterable<read
 export interface ObjectStore {
   /** For messages. It has no credentials. */
   readonly url: string
+  /** The caller may reuse the bytes once the call has succeeded. */
   put(key: string, bytes: Uint8Array, done: ObjectDone<void>): ObjectCall
   /** Writes an object of any size with bounded memory. An error of the source fails the call. */
   upload(key: string, source: ObjectSource, done: ObjectDone<void>): ObjectCall
