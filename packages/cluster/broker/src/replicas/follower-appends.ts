@@ -65,9 +65,9 @@ export class FollowerAppends {
     return this.staged !== null
   }
 
-  /** Whether it will try to write at the end of this turn. */
-  get isWriteDue(): boolean {
-    return this.hasStaged && !this.log.appendsBlocked
+  /** Whether a batch that waits for its write may be a view of this frame. */
+  holds(frame: Uint8Array): boolean {
+    return this.staged?.batches.some(({ buffer }) => buffer === frame.buffer) === true
   }
 
   /** Checks and stages the batches of a message. Returns what is wrong with them, or null. */

@@ -63,6 +63,8 @@ export class FollowerStream {
   private readonly sessions = new Map<number, Session>()
   private readonly newest = new Map<BrokerReplica, number>()
   private readonly largeBatches = new BatchAssembler()
+  /** The recyclable frames whose batches may not be written yet, with the replicas that received them. */
+  private readonly stagedFrames = new Map<Uint8Array, readonly BrokerReplica[]>()
   private unfollows: { session: number }[] = []
   private readonly follows = new Map<number, TypeOf<typeof Follow>>()
   private readonly acks = new Map<number, TypeOf<typeof Ack>>()
@@ -121,6 +123,7 @@ export class FollowerStream {
   /** Sends the messages of this turn in one frame. */
   flush(): void {
     this.flushWanted = false
+    this.recycleWritten()
     if (!this.isOpen || this.blocked || this.stream === null) return
     if (this.unfollows.length === 0 && this.follows.size === 0 && this.acks.size === 0) return
     const unfollow = this.unfollows
@@ -197,17 +200,18 @@ export class FollowerStream {
     }
     for (const { session, highWatermark, logStart } of frame.progress)
       this.deliver({ kind: 'progress', session, highWatermark, logStart })
-    if (isRecyclable(bytes)) this.recycleIfWritten(bytes, frame, receivers)
+    // A producer state and the pieces of a batch are kept for longer.
+    if (!isRecyclable(bytes) || frame.accepted.length > 0 || frame.append.some(({ more }) => more)) return
+    this.stagedFrames.set(bytes, receivers)
+    this.wake()
   }
 
-  /** The logs copy the batches at the end of this turn. If one of them has to wait, the frame is left to the garbage collector. */
-  private recycleIfWritten(bytes: Uint8Array, frame: LeaderFrame, receivers: readonly BrokerReplica[]): void {
-    // A producer state and the pieces of a batch are kept for longer.
-    if (frame.accepted.length > 0 || frame.append.some(({ more }) => more)) return
-    if (!receivers.some(({ replicated }) => replicated.isWriteDue)) return
-    this.deps.world.timers.endOfTurn(() => {
-      if (!receivers.some(({ replicated }) => replicated.hasStaged)) recycle(bytes)
-    })
+  private recycleWritten(): void {
+    for (const [bytes, receivers] of this.stagedFrames) {
+      if (receivers.some(({ replicated }) => replicated.holds(bytes))) continue
+      this.stagedFrames.delete(bytes)
+      recycle(bytes)
+    }
   }
 
   private stage(session: Session, message: TypeOf<typeof AppendMessage>): string | null {
@@ -290,6 +294,7 @@ export class FollowerStream {
     this.blocked = false
     this.sessions.clear()
     this.largeBatches.clear()
+    this.stagedFrames.clear()
     this.newest.clear()
     this.unfollows = []
     this.follows.clear()

@@ -49,8 +49,8 @@ export interface SendQueueDeps {
 }
 
 /**
- * Decides which batches one follower gets next. Batches in the tail cache come first: they need no read, and keep replicas in sync.
- * Then come batches from disk, for replicas that catch up. Partitions take turns.
+ * Decides which batches one follower gets next. Uncommitted batches in the tail cache come first, because they need no
+ * read and keep replicas in sync. Then come the batches for replicas that catch up. Partitions take turns.
  */
 export class SendQueue {
   private readonly deps: SendQueueDeps
@@ -151,9 +151,11 @@ export class SendQueue {
   /** Returns false if the frame is full. A session with more to send goes to the end of the queue. */
   private fillTail(session: SendSession, frame: OutgoingFrame): boolean {
     if (session.ended || this.throttle(session)) return true
-    const { log } = session.replica
+    const { log, machine } = session.replica
     const { remainingBytes } = frame
-    const slice = log.peek(session.next, Math.min(remainingBytes, partitionShareBytes()), log.endOffset)
+    const maxBytes = Math.min(remainingBytes, partitionShareBytes())
+    // No producer waits for committed records, so they have no priority even if they are cached.
+    const slice = session.next < machine.highWatermark ? null : log.peek(session.next, maxBytes, log.endOffset)
     if (slice === null) {
       this.catchUps.push(session)
       return true
