@@ -116,7 +116,7 @@ export class IoQueues<Request extends IoRequest> {
       if (queue.calls > 0 && (queue.calls === queue.threads || this.#sharedThreads === 0)) continue
       const request = queue.waiting.values().next().value as Request
       // A disk also limits its operations per second, so a small call costs more than its bytes.
-      const bytes = queue.weight === 0 ? 0 : Math.ceil(Math.max(request.bytes(), this.window.minBytes / 32))
+      const bytes = queue.weight === 0 ? 0 : Math.ceil(Math.max(request.bytes(), this.window.minBytes / 16))
       // Half of the call must fit, because the share may have shrunk since the running ones began.
       if (queue.bytes > 0 && queue.bytes + bytes / 2 > this.#share(queue)) {
         this.window.markLimiting()

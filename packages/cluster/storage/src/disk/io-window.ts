@@ -1,12 +1,12 @@
 import { LIMITS } from '@millrace/base'
 
 /** Other I/O may delay a commit by this much, or by one and a half times the floor if that is more. */
-const ALLOWED_DELAY_US = 6000
+const ALLOWED_DELAY_US = 4000
 /** A sync is several requests in a row, so calls other than commits may take this many times as long. */
 const SLOW_CALL_FACTOR = 4
 /** After such a slow call the window does not grow for this many times the call's duration. */
 const HOLD_FACTOR = 4
-const GROWTH = 1.02
+const GROWTH = 1.01
 const SHRINKAGE = 0.75
 /** The floor is a moving average over about this many commits. */
 const FLOOR_SAMPLES = 16
@@ -25,7 +25,7 @@ export interface IoLoad {
  */
 export class IoWindow {
   readonly minBytes = LIMITS.ioWindowBytes
-  readonly maxBytes = LIMITS.ioWindowBytes * 32
+  readonly maxBytes = LIMITS.ioWindowBytes * 64
   #bytes = LIMITS.ioWindowBytes
   /** The usual latency of a commit that a smaller window would not make faster. */
   #floorUs = 0

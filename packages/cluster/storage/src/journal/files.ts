@@ -10,7 +10,8 @@ import {
 import { crc32c } from '@millrace/records'
 import { journalFileName, JOURNAL_ID } from '../disk/file-names.ts'
 import { eachLimited, inOrder } from '../disk/flow.ts'
-import { JOURNAL_ID_BYTES } from './format.ts'
+import type { IoScheduler } from '../disk/io-scheduler.ts'
+import { BLOCK_BYTES, JOURNAL_ID_BYTES } from './format.ts'
 import { listSlots, type Slots } from './slots.ts'
 
 /** A file is full at this size. */
@@ -87,19 +88,20 @@ export class JournalFiles {
   }
 
   /** The position of the next group in the active file; null if a new file must begin. */
-  nextPosition(bytes: number): GroupPosition | null {
+  nextPosition(bytes: number, shares: IoScheduler['shares']): GroupPosition | null {
     const { active } = this
     if (active === null || active.isRetired === true) return null
     if (active.position > 0 && active.position + bytes > this.options.fileBytes) return null
     const { position, file } = active
     const end = position + bytes
+    // Among large groups, zeros would save few extensions and double the bytes that are written.
+    if (end <= file.size || isLarge(bytes)) return { file, at: position, growth: 0 }
     const grown = Math.min(
       Math.ceil(end / LIMITS.journalGrowthBytes) * LIMITS.journalGrowthBytes,
       Math.max(this.options.fileBytes, end),
     )
-    // Among large groups, zeros would save few extensions and double the bytes that are written.
-    const maxGrowth = isLarge(bytes) ? 0 : 4 * (this.smallBytes + bytes)
-    return { file, at: position, growth: end > file.size ? Math.min(grown - end, maxGrowth) : 0 }
+    const growth = shares.piece('commit', Math.min(grown - end, 4 * (this.smallBytes + bytes)))
+    return { file, at: position, growth: growth - (growth % BLOCK_BYTES) }
   }
 
   /** Call this when the group from `nextPosition` is on disk. */

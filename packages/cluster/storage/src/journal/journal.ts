@@ -312,7 +312,7 @@ export class Journal {
   }
 
   private writeGroup(group: Group): void {
-    const position = this.files.nextPosition(group.bytes)
+    const position = this.files.nextPosition(group.bytes, this.options.io.shares)
     if (position === null) return this.rollFile(group)
     const { file, at, growth } = position
     const size = file.size

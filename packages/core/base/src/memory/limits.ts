@@ -52,7 +52,7 @@ export const LIMIT_TABLE = {
   delayedBytes: limit(4 * MIB, 1),
   /** The maximum time that such a write is delayed. */
   delayedWriteUs: limit(SECOND_US, 1000),
-  /** A journal file grows in steps of this size, because a write that extends a file costs several times more than one that does not. */
+  /** A journal file grows in steps of up to this size, because a write that extends a file costs several times more than one that does not. */
   journalGrowthBytes: limit(MIB, 4 * KIB),
   /** The maximum number of unused journal files that are kept for reuse. */
   journalFreeFiles: limit(6, 0),
@@ -69,8 +69,8 @@ export const LIMIT_TABLE = {
    * the five default batches that a producer has in flight, and less than one nearly full batch of 128 KiB.
    */
   largeAppendBytes: limit(96 * KIB, 1),
-  /** The bytes that a disk may have in flight at least. The window grows up to 32 times as much. */
-  ioWindowBytes: limit(MIB, 4 * KIB),
+  /** The bytes that a disk may have in flight at least. The window grows up to 64 times as much. */
+  ioWindowBytes: limit(512 * KIB, 4 * KIB),
   /** The journal's next checkpoint begins after this many bytes of large appends, because a start after a crash reads them. */
   largeAppendCheckpointBytes: limit(256 * MIB, KIB),
   /** The maximum time between a change and the journal's next checkpoint, so that a start replays little. */
