@@ -26,6 +26,9 @@ it('says whether a program can continue with the state of its application', asyn
   const file = join(directory, 'app.json')
   await writeFile(file, JSON.stringify(app.describe('json')))
   expect(await check(file)).toMatchObject({ code: 0, stdout: 'revenue can resume with the state of version 1.\n' })
+  const fromWindows = join(directory, 'WIDE.JSON')
+  await writeFile(fromWindows, `\ufeff${JSON.stringify(app.describe('json'))}`, 'utf16le')
+  expect(await check(fromWindows)).toMatchObject({ code: 0, stderr: '' })
 
   const refused = await check(EXAMPLE, '--json')
   expect(refused.code).toBe(1)

@@ -33,7 +33,7 @@ export async function checkStreams(file: string, options: CheckOptions): Promise
 async function loadPrograms(file: string): Promise<Description[]> {
   let found: unknown[]
   try {
-    found = file.endsWith('.json')
+    found = file.toLowerCase().endsWith('.json')
       ? [JSON.parse(readText(file))]
       : [...new Set(Object.values((await import(pathToFileURL(file).href)) as object))].map((one) =>
           isApp(one) ? one.describe('json') : null,
