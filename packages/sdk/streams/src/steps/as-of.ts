@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import type { OperatorFactory } from '../graph/node.ts'
 import { Row } from '../row.ts'
 import type { Chunk } from '../task/lists.ts'
@@ -54,7 +55,9 @@ export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): 
       const version = items.findLast((item) => item.time <= row.timestamp)
       // The table may not have emitted the expiry of its current value yet. A join that has lost one side can have the timestamp of an earlier version.
       const isCurrent = lookup !== undefined && version === items.at(-1) && lookup(row.key).timestamp === version?.time
-      const found = (isCurrent ? lookup(row.key, undefined, row.timestamp) : version)?.value ?? null
+      const unexpired = isCurrent ? lookup(row.key, undefined, row.timestamp) : undefined
+      const hasExpired = isCurrent && !isDeepStrictEqual(unexpired?.value, lookup(row.key).value)
+      const found = (hasExpired ? unexpired : version)?.value ?? null
       if (found !== null || kind === 'left') emit(new Row(row.key, merge(row.value, found), row))
       else context.count('withoutPartner')
     }

@@ -93,10 +93,12 @@ export function expiringStore<K, V>(
       expire(key, time)
     },
     set(key, value, time) {
-      const timestamp = context.isPlausible(time) ? time : context.wallClock()
-      const timer = entries.get(key) === undefined ? undefined : timerTimes.get(key)
-      if (timer === undefined || timer > Math.max(timestamp, entries.entry(key).timestamp) + ttlMs + 1)
-        setTimer(key, timestamp)
+      const { value: before, timestamp: last } = entries.entry(key)
+      const own = context.isPlausible(time) ? time : context.wallClock()
+      // A record that is out of order must not shorten the life of its key.
+      const timestamp = before !== undefined && context.isPlausible(last) ? Math.max(own, last) : own
+      const timer = before === undefined ? undefined : timerTimes.get(key)
+      if (timer === undefined || timer > timestamp + ttlMs + 1) setTimer(key, timestamp)
       entries.set(key, value, timestamp)
     },
   }

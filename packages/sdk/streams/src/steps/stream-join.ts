@@ -76,10 +76,8 @@ export class StreamJoinOperator {
     if (isIncomplete(row, this.context)) return
     const isLate = time + afterMs < this.context.watermark()
     const hasMatch = this.visitMatches(row, side, time - beforeMs, time + afterMs)
-    if (isLate) {
-      if (!hasMatch && isOuter) this.emitPair(row, side, null)
-      return hasMatch || isOuter ? undefined : forwardLate(this.context, this.late, row)
-    }
+    // The matches of a late record may have expired, so it is never reported as unmatched.
+    if (isLate) return hasMatch ? undefined : forwardLate(this.context, this.late, row)
     const start = this.startOf(time)
     if (records.add(key, start, { time, value, mark: hasMatch ? DONE : WAITING }))
       this.setTimer(this.expiry(start, side), key)

@@ -32,6 +32,18 @@ function windows(options: WindowOptions, emit: 'onChange' | 'onClose' = 'onChang
   }
 }
 
+/** Kafka Streams emits a late record as unmatched. Here the application decides that, by reading `late`. */
+function outerJoin(kind: 'left' | 'outer'): Start {
+  return (app) => {
+    const left = a(app).map((value) => [value, null] as const)
+    const right = b(app).map((value) => [null, value] as const)
+    const options = { within: '3s', late: '30s', kind } as const
+    const joined = left.join('joined', right, options, (l, r) => pair(l?.[0] ?? null, r?.[1] ?? null))
+    joined.to('out', text)
+    joined.late.flatMap(([l, r]) => (l === null && kind === 'left' ? [] : [pair(l, r)])).to('out', text)
+  }
+}
+
 /** Null is written as no value. */
 const NULLABLE: Format<string | null> = {
   encode: (value) => text.encode(value ?? '\u0000'),
@@ -63,10 +75,8 @@ export const TOPOLOGIES: Readonly<Record<string, Start>> = {
   sliding: windows({ sliding: '10s', late: '30s' }),
   suppressed: windows({ tumbling: '20s', late: '30s' }, 'onClose'),
   'inner join': (app) => a(app).join('joined', b(app), { within: '3s', late: '30s' }, pair).to('out', text),
-  'left join': (app) =>
-    a(app).join('joined', b(app), { within: '3s', late: '30s', kind: 'left' }, pair).to('out', text),
-  'outer join': (app) =>
-    a(app).join('joined', b(app), { within: '3s', late: '30s', kind: 'outer' }, pair).to('out', text),
+  'left join': outerJoin('left'),
+  'outer join': outerJoin('outer'),
   'stream-table join': (app) =>
     a(app)
       .join('joined', app.table('b', { value: INTEGER }), { kind: 'left' }, pair)
