@@ -70,11 +70,11 @@ function measure(name: string): number {
     partition: 0,
     now: 0,
     idleMs: 10_000,
-    cachedEntries: KEYS,
+    cacheBytes: 2 << 20,
     writers: {},
     host: {
       read: (store, key) => database.get(at(store, key)),
-      timerKeys: () => [],
+      keys: () => [],
       global: () => {
         throw new Error('there is no global table')
       },

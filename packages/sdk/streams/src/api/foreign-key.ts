@@ -1,15 +1,7 @@
 import { type Format, json } from '@millrace/client'
 import { repartitionTopic } from '../graph/topology.ts'
-import {
-  respond,
-  asText,
-  resolve,
-  subscribe,
-  type Subscriber,
-  subscriberStore,
-  withoutKey,
-  withoutValue,
-} from '../steps/foreign-key.ts'
+import { respond, asText, resolve, subscribe, withoutKey, withoutValue } from '../steps/foreign-key.ts'
+import { type Subscriber, subscriberStore } from '../steps/subscribers.ts'
 import { readStore } from '../steps/tables.ts'
 import { forState } from '../task/state-format.ts'
 import type { Builder, TableOrigin } from './builder.ts'

@@ -2,6 +2,7 @@ import { getOrInsert } from '@millrace/base'
 import { type ConsumedRecord, partitionOfKey } from '@millrace/client'
 import { type SubTopology, type Topology, writerTasks, readsTopic } from '../graph/topology.ts'
 import { markerHeaders } from '../task/event-time.ts'
+import { scanInMemory } from '../task/key-scan.ts'
 import { latin1 } from '../task/keys.ts'
 import type { StepError } from '../task/step-error.ts'
 import type { StoredValue } from '../task/store.ts'
@@ -14,7 +15,7 @@ export interface MemoryWorkerOptions {
   readonly partitions: number
   readonly now: number
   readonly idleMs: number
-  readonly cachedEntries: number
+  readonly cacheBytes: number
   readonly failed: (error: StepError) => void
 }
 
@@ -116,10 +117,10 @@ export class MemoryWorker {
   }
 
   private createTask({ subTopology, partition, database, times }: Omit<RunningTask, 'task'>): Task {
-    const { topology, idleMs, cachedEntries, partitions, failed } = this.options
+    const { topology, idleMs, cacheBytes, partitions, failed } = this.options
     const host: TaskHost = {
       read: (store, key) => database.get(store)?.get(latin1(key)),
-      timerKeys: (store) => Array.from(database.get(store)?.keys() ?? [], (key) => Buffer.from(key, 'latin1')),
+      keys: (store, range) => scanInMemory(database.get(store)?.keys() ?? [], range),
       global: (name) => this.globals.task.store(name),
       send: (record) => this.append(record),
       failed,
@@ -132,7 +133,7 @@ export class MemoryWorker {
       host,
       now: this.now,
       idleMs,
-      cachedEntries,
+      cacheBytes,
       freezes: true,
       checksState: true,
       writers: writerTasks(topology, subTopology, () => partitions),

@@ -59,7 +59,7 @@ export class TestDriver {
       partitions,
       now: Number(now),
       idleMs: app.idleMs,
-      cachedEntries: 0,
+      cacheBytes: 0,
       failed,
     })
   }

@@ -9,12 +9,11 @@ import { type Backlog, readMerged } from './merged-partitions.ts'
 import { restoreCounts, predatesRestore } from './restore-counts.ts'
 import { isTooOld } from './restore.ts'
 import { SUFFIX_SEPARATOR, State } from './state.ts'
-import type { TaskDeps } from './task-loop.ts'
+import { CACHE_BYTES, type TaskDeps } from './task-loop.ts'
 import { backoffMs } from './task-runner.ts'
 import { resolveStateDir } from './task-state.ts'
 import { sleep } from './world.ts'
 
-const CACHED_ENTRIES = 10_000
 /** After a longer outage the tables are compared with their topics again, because tombstones may be gone. It is within the margin of `isTooOld`. */
 const MAX_OUTAGE_MS = 600_000
 
@@ -50,13 +49,13 @@ export class GlobalTables {
       hasSortedKeys: topology.hasSortedKeys,
       now: deps.world.wallMs(),
       idleMs,
-      cachedEntries: CACHED_ENTRIES,
+      cacheBytes: CACHE_BYTES,
       writers: {},
       // A value that cannot be stored fails its record.
       checksState: settings.onError !== 'fail',
       host: {
         read: (store, key) => state.get(store, key),
-        timerKeys: () => [],
+        keys: () => [],
         global: (name) => this.store(name),
         send: ({ topic }) => {
           throw new Error(`a global table writes to ${topic}`)

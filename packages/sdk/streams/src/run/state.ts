@@ -120,13 +120,21 @@ export class State implements AsyncDisposable {
     }
   }
 
-  /** All keys of a store. */
-  async keys(store: string): Promise<Uint8Array[]> {
-    return (await this.entries(store, { limit: Infinity })).map(({ key }) => key)
+  /** Committed keys of a store, in order. */
+  async keys(store: string, range: KeyRange): Promise<Uint8Array[]> {
+    return (await this.scan(store, range, { values: false })).map(([key]) => key)
   }
 
   /** Committed entries of a store in the order of their keys, for queries. */
-  async entries(store: string, { limit, reverse = false, ...bounds }: KeyRange): Promise<StateEntry[]> {
+  async entries(store: string, range: KeyRange): Promise<StateEntry[]> {
+    return (await this.scan(store, range, { values: true })).map(([key, value]) => ({ key, ...decodeValue(value) }))
+  }
+
+  private async scan(
+    store: string,
+    { limit, reverse = false, ...bounds }: KeyRange,
+    { values }: { readonly values: boolean },
+  ): Promise<[key: Buffer, value: Buffer][]> {
     const { length } = this.storePrefix(store)
     const { gte, lt } = this.range(store)
     const range = {
@@ -134,8 +142,8 @@ export class State implements AsyncDisposable {
       ...(bounds.lte === undefined && bounds.lt === undefined ? { lt } : {}),
       ...Object.fromEntries(Object.entries(bounds).map(([name, key]) => [name, this.encodeKey(store, key)])),
     }
-    const found = await this.query(() => this.database.entries({ ...range, limit, reverse }))
-    return found.map(([key, value]) => ({ key: key.subarray(length), ...decodeValue(value) }))
+    const found = await this.query(() => this.database.entries({ ...range, limit, reverse, values }))
+    return found.map(([key, value]) => [key.subarray(length), value])
   }
 
   /** All entries of a range of a store. See `paginate`. */

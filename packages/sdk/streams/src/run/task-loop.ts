@@ -1,4 +1,3 @@
-import { MillraceError } from '@millrace/base'
 import { type Client, type ConsumedRecord, partitionOfKey, type SentRecord } from '@millrace/client'
 import { changelogTopic, type SubTopology, type Topology, writerTasks } from '../graph/topology.ts'
 import { NO_HEADERS } from '../row.ts'
@@ -7,6 +6,7 @@ import { inOrder, type Store, type StoreChange } from '../task/store.ts'
 import type { GracePeriodHistory, OutputRecord, TaskHost } from '../task/task-options.ts'
 import { Task } from '../task/task.ts'
 import { toTimestamp, withAnyTime } from '../task/topic-limits.ts'
+import { CommitWait } from './commit-wait.ts'
 import { Failures } from './failures.ts'
 import type { InputPosition } from './input.ts'
 import { Inputs } from './inputs.ts'
@@ -17,7 +17,7 @@ import { offsetsToCommit, type Progress } from './progress.ts'
 import type { State } from './state.ts'
 import { type PartitionCounts, countTasks } from './topics.ts'
 import { WrittenTopics } from './written-topics.ts'
-import { nextTurn, sleep, type World } from './world.ts'
+import { nextTurn, type World } from './world.ts'
 
 /** What the tasks of a worker share. */
 export interface TaskDeps {
@@ -56,10 +56,13 @@ export interface LoopCounts {
   failedRecords: number
 }
 
-/** How many clean entries of each store are cached. */
-const CACHED_ENTRIES = 10_000
-/** The maximum number of records, and of milliseconds, before yielding to sockets and other tasks. Otherwise the worker's session would time out. */
-const RECORDS_PER_TURN = 500
+/** A store caches up to twice this size. */
+export const CACHE_BYTES = 2 << 20
+/**
+ * A turn ends after this many records, timers or steps of a job, or after this time. The task then yields to sockets
+ * and other tasks, or the worker's session would time out.
+ */
+const WORK_PER_TURN = 500
 const TURN_MS = 50
 /** The approximate maximum size of a transaction. */
 const RECORDS_IN_COMMIT = 20_000
@@ -86,9 +89,11 @@ export class TaskLoop implements Disposable {
   private readonly prepare: ReturnType<typeof preparation>
   private readonly pollMs: number
   private records: CommitRecord[] = []
-  /** The size of the values in `records`. */
+  /** The size of the values that were read and written since the last commit. */
   private bytes = 0
   private turnEndsAt = Infinity
+  /** How many more timers and steps of jobs fit into the turn. */
+  private workLeft = WORK_PER_TURN
   private committed: string
   private unchecked: Progress['unchecked']
   private hasProcessed = false
@@ -98,7 +103,7 @@ export class TaskLoop implements Disposable {
   /** The first commit also purges, so that a worker that restarts often leaves nothing behind. */
   private purgedAt = -Infinity
 
-  private constructor(deps: LoopDeps, timerKeys: ReadonlyMap<string, readonly Uint8Array[]>) {
+  private constructor(deps: LoopDeps) {
     const { topology, subTopology, partition, progress, idleMs, settings } = deps
     this.deps = deps
     this.committedAt = deps.world.now()
@@ -121,11 +126,11 @@ export class TaskLoop implements Disposable {
       partition,
       hasSortedKeys: topology.hasSortedKeys,
       mayRepeat: settings.guarantee === 'atLeastOnce',
-      host: this.host(timerKeys),
+      host: this.host(),
       now: this.wallClock,
       idleMs,
       commitMs: settings.commitMs,
-      cachedEntries: CACHED_ENTRIES,
+      cacheBytes: CACHE_BYTES,
       // A repartition topic can have fewer partitions than another input. A task that has none of them gets no markers, and must not wait for any.
       writers: Object.fromEntries(progress.offsets.map(({ topic }) => [topic, writers[topic] ?? []])),
       gracePeriods: deps.gracePeriods,
@@ -138,9 +143,12 @@ export class TaskLoop implements Disposable {
   }
 
   static async create(deps: LoopDeps): Promise<TaskLoop> {
-    const timers = deps.subTopology.stores.filter(({ hasTimers }) => hasTimers === true)
-    const keys = await Promise.all(timers.map(async ({ name }) => [name, await deps.state.keys(name)] as const))
-    return new TaskLoop(deps, new Map(keys))
+    const loop = new TaskLoop(deps)
+    await loop.task.jobs.loaded().catch((error: unknown) => {
+      loop[Symbol.dispose]()
+      throw error
+    })
+    return loop
   }
 
   /**
@@ -149,8 +157,11 @@ export class TaskLoop implements Disposable {
    */
   async add(records: AsyncIterable<ConsumedRecord>): Promise<boolean> {
     for await (const record of records) {
+      for (this.advance(); this.task.jobs.isBlocking && !this.deps.ending.aborted; this.advance()) {
+        if (this.isDue) await this.commit()
+        await this.pause({ isBusy: false, ms: this.pauseMs })
+      }
       if (this.deps.ending.aborted) return false
-      this.advance()
       this.task.process(record)
       this.hasProcessed = true
       if (this.isDue || this.task.pending.isFull) await this.commit()
@@ -161,7 +172,7 @@ export class TaskLoop implements Disposable {
 
   /** Finishes with a commit, unless the task was lost. */
   async run(): Promise<void> {
-    const { inputs, task } = this
+    const { inputs } = this
     const { ending, dropped } = this.deps
     const stop = (): void => inputs.changed()
     ending.addEventListener('abort', stop, { once: true })
@@ -169,9 +180,8 @@ export class TaskLoop implements Disposable {
       while (!ending.aborted) {
         this.advance()
         const isBusy = await this.process()
-        if (this.isDue) await this.commit()
-        if ((isBusy || task.hasDue) && !task.pending.isFull) await nextTurn(this.deps.world)
-        else await inputs.wait(this.pauseMs)
+        if (this.isDue) await this.commit({ mayProcess: true })
+        await this.pause({ isBusy, ms: this.pauseMs })
       }
       if (!dropped.aborted) await this.commit()
     } finally {
@@ -196,11 +206,23 @@ export class TaskLoop implements Disposable {
     return this.task.counters()
   }
 
-  /** Begins a turn. */
+  /** Gives a turn to jobs and timers. */
   private advance(): void {
     const { inputs } = this
-    this.turnEndsAt = this.deps.world.now() + TURN_MS
+    this.beginTurn()
     this.task.advance(inputs.clock(), inputs.unread, this.wallClock)
+  }
+
+  private beginTurn(): void {
+    this.turnEndsAt = this.deps.world.now() + TURN_MS
+    this.workLeft = WORK_PER_TURN
+  }
+
+  /** Yields to the event loop. A task that has nothing to do sleeps until it has, but for `ms` at most. */
+  private pause({ isBusy, ms }: { readonly isBusy: boolean; readonly ms: number }): Promise<void> {
+    const { hasDue, jobs, pending } = this.task
+    const hasWork = jobs.isRunnable || (hasDue ? !jobs.isReading : isBusy)
+    return hasWork && !pending.isFull && !this.isSettling ? nextTurn(this.deps.world) : this.inputs.wait(ms)
   }
 
   private get wallClock(): number {
@@ -208,11 +230,11 @@ export class TaskLoop implements Disposable {
   }
 
   private get isDue(): boolean {
-    return (
-      this.deps.world.now() - this.committedAt >= this.commitMs ||
-      this.records.length >= RECORDS_IN_COMMIT ||
-      this.bytes >= BYTES_IN_COMMIT
-    )
+    return this.deps.world.now() - this.committedAt >= this.commitMs || this.isLarge
+  }
+
+  private get isLarge(): boolean {
+    return Math.max(this.records.length, this.task.changeCount) >= RECORDS_IN_COMMIT || this.bytes >= BYTES_IN_COMMIT
   }
 
   /** With nothing to write, commits are rare: they only check whether the watermark has advanced. */
@@ -231,8 +253,8 @@ export class TaskLoop implements Disposable {
   private async process(): Promise<boolean> {
     const { client, topology } = this.deps
     // Timers that have used up the turn must not starve the records.
-    this.turnEndsAt = this.deps.world.now() + TURN_MS
-    for (let count = 0; count < RECORDS_PER_TURN && this.deps.world.now() < this.turnEndsAt; count++) {
+    this.beginTurn()
+    for (let count = 0; count < WORK_PER_TURN && this.deps.world.now() < this.turnEndsAt; count++) {
       if (this.task.hasDue || this.task.pending.isFull) return true
       const heads = this.inputs.heads()
       if (this.prepare !== null) for (const head of heads) await this.prepare(head)
@@ -243,15 +265,15 @@ export class TaskLoop implements Disposable {
       else
         client.trace(record, this.task.process.bind(this.task, record), { group: topology.name, requireParent: true })
       this.counts.records++
+      this.bytes += record.value?.length ?? 0
       this.hasProcessed = true
     }
     return true
   }
 
-  private async commit(): Promise<void> {
+  private async commit({ mayProcess = false } = {}): Promise<void> {
     const { deps, task, inputs } = this
-    this.isSettling = true
-    await this.settled()
+    await this.settle({ mayProcess })
     await this.failures.confirm()
     this.isSettling = false
     const { changes, times } = task.commit()
@@ -287,40 +309,28 @@ export class TaskLoop implements Disposable {
     await deps.saveState()
   }
 
-  /**
-   * Resolves when no row is in an asynchronous step. The clock advances until then, because calls can have a timeout. Rejects if the task has to stop and they
-   * do not complete.
-   */
-  private async settled(): Promise<void> {
-    const { task } = this
-    const { ending, dropped, settings } = this.deps
-    const settled = task.pending.settled().then(() => true)
-    const ended = new AbortController()
-    let answered = { rows: task.pending.count, at: this.deps.world.now(), isEnding: ending.aborted }
-    try {
-      while ((await Promise.race([settled, sleep(this.deps.world, CLOCK_MS, ended.signal)])) !== true) {
-        this.advance()
-        task.pending.waited(CLOCK_MS)
-        const [rows, now] = [task.pending.count, this.deps.world.now()]
-        if (rows !== answered.rows || ending.aborted !== answered.isEnding)
-          answered = { rows, at: now, isEnding: ending.aborted }
-        if (!dropped.aborted && now - answered.at < settings.closeTimeoutMs) continue
-        if (ending.aborted) throw unanswered(rows)
-        settings.log.warn(
-          { task: task.id, rows },
-          'the commit is waiting for calls that do not complete: set a timeout for them',
-        )
-        answered.at = now
-      }
-    } finally {
-      ended.abort()
+  /** Resolves when no row is in an asynchronous step. The clock advances until then, because calls can time out. */
+  private async settle({ mayProcess }: { readonly mayProcess: boolean }): Promise<void> {
+    const { pending } = this.task
+    const wait = new CommitWait(this.deps, this.task)
+    const hasWaited = !pending.isSettled
+    while (!pending.isSettled) {
+      wait.check()
+      this.isSettling = !(mayProcess && wait.admitsRecords(this.inputs.now) && !this.isLarge)
+      this.advance()
+      if (this.isSettling) pending.drain()
+      const isBusy = !this.isSettling && (await this.process())
+      await this.pause({ isBusy, ms: CLOCK_MS })
     }
+    // The wait may have consumed the notice of a record.
+    if (hasWaited) this.inputs.changed()
+    await pending.settled()
   }
 
   /** In groups, as in `Commit`. */
   private changelogRecords(changes: readonly StoreChange[]): CommitRecord[][] {
     const topics = new Map(Array.from(this.changelogs, ([topic, store]) => [store, topic]))
-    const { subTopology, partition } = this.deps
+    const { partition } = this.deps
     const now = this.wallClock
     const recordsOf = ({ store, key, value, timestamp }: StoreChange): CommitRecord[] => {
       const topic = topics.get(store)
@@ -328,7 +338,7 @@ export class TaskLoop implements Disposable {
       const record = { topic, partition, key, value, headers: NO_HEADERS, timestamp: toTimestamp(timestamp) }
       return [withAnyTime(record, this.written.limits(topic), now)]
     }
-    return inOrder(subTopology.stores, changes).map((group) => group.flatMap(recordsOf))
+    return inOrder(changes).map((group) => group.flatMap(recordsOf))
   }
 
   private changelogPositions(sent: readonly SentRecord[]): Record<string, number> {
@@ -355,17 +365,17 @@ export class TaskLoop implements Disposable {
         .catch((error: unknown) => settings.log.warn({ error }, 'cannot purge processed records'))
   }
 
-  private host(timerKeys: ReadonlyMap<string, readonly Uint8Array[]>): TaskHost {
+  private host(): TaskHost {
     const { state, global } = this.deps
     return {
       read: (store, key) => state.get(store, key),
-      timerKeys: (store) => timerKeys.get(store) ?? [],
+      keys: (store, range) => state.keys(store, range),
       global,
       send: (record) => this.send(record),
       limits: (topic) => this.written.limits(topic),
       now: () => this.inputs.now,
       answered: () => this.inputs.changed(),
-      mustPause: () => this.deps.world.now() >= this.turnEndsAt || this.task.pending.isFull,
+      mustPause: () => --this.workLeft <= 0 || this.deps.world.now() >= this.turnEndsAt || this.task.pending.isFull,
       holdsTimers: () => this.isSettling || this.task.pending.isFull,
       warn: (message) => this.deps.settings.log.warn({ task: this.task.id }, message),
       failed: (error) => {
@@ -380,11 +390,4 @@ export class TaskLoop implements Disposable {
     this.records.push({ ...record, ...chosen, timestamp: toTimestamp(timestamp) })
     this.bytes += record.value?.length ?? 0
   }
-}
-
-function unanswered(rows: number): MillraceError {
-  return new MillraceError('TIMED_OUT', `${rows} records were in pending calls when the task had to stop`, {
-    retriable: true,
-    fix: 'They will be reprocessed. Set a `timeout` on `mapAsync` or `predict`.',
-  })
 }

@@ -63,6 +63,7 @@ export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): 
     }
     const held = new HeldRows(context, stores.held, join)
     const waiting = context.timers(stores.timers, (time, key) => void held.release(time, key))
+    held.restore(waiting)
     const isEarly = ({ timestamp }: Row): boolean =>
       waitMs !== null && context.watermark() < timestamp + waitMs && context.isPlausible(timestamp)
     return (row, input) => {

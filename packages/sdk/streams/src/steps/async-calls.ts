@@ -17,6 +17,11 @@ export interface AsyncCalls {
 /** A commit waits for all calls, so the queue holds only as many as complete in this many rounds. */
 const MAX_ROUNDS = 16
 
+/** A call is a straggler when it takes this many times as long as a typical one. */
+const STRAGGLER_FACTOR = 4
+/** The weight of the last call in the typical duration. */
+const SMOOTHING = 0.1
+
 /** Rows that share a call. */
 interface Batch {
   readonly rows: Row[]
@@ -37,13 +42,17 @@ export class AsyncOperator {
   /** The batch that takes the next row. */
   private filling: Batch | null = null
   private cancelWait: (() => void) | null = null
-  private running = 0
+  /** The running calls with their start times, the oldest first. */
+  private readonly running = new Map<Batch, number>()
+  /** A moving geometric mean of the durations, which a few slow calls hardly change. */
+  private typicalMs: number | null = null
 
   constructor(context: StepContext, calls: AsyncCalls) {
     this.calls = calls
     this.pending = context.pending
     this.emit = context.output()
     this.pending.onDrain(() => this.close(this.filling))
+    this.pending.reportStraggler(() => this.stragglerSince())
     this.pending.limit(() => this.ready.length >= MAX_ROUNDS * calls.concurrency)
   }
 
@@ -52,6 +61,12 @@ export class AsyncOperator {
     batch.rows.push(row)
     batch.done.push(this.pending.begin(row))
     if (batch.rows.length >= this.calls.maxBatch) this.close(batch)
+  }
+
+  private stragglerSince(): number {
+    const [since = Infinity] = this.running.values()
+    const isSlow = this.pending.now() - since > STRAGGLER_FACTOR * (this.typicalMs ?? 0)
+    return isSlow && this.running.size < this.calls.concurrency ? since : Infinity
   }
 
   private open(): Batch {
@@ -73,14 +88,18 @@ export class AsyncOperator {
   }
 
   private startNext(): void {
-    for (; this.running < this.calls.concurrency && this.ready.length > 0; this.running++)
+    while (this.running.size < this.calls.concurrency && this.ready.length > 0)
       void this.run(this.ready.shift() as Batch)
   }
 
   private async run(batch: Batch): Promise<void> {
+    const startedAt = this.pending.now()
+    this.running.set(batch, startedAt)
     const outcomes = await this.outcomes(batch.rows)
     if (this.pending.hasEnded()) return
-    this.running--
+    this.running.delete(batch)
+    const ms = Math.max(1, this.pending.now() - startedAt)
+    this.typicalMs = (this.typicalMs ?? ms) ** (1 - SMOOTHING) * ms ** SMOOTHING
     batch.finish = () => {
       for (const [index, row] of batch.rows.entries()) this.pending.resume(row, outcomes[index] as () => void)
       for (const done of batch.done) done()

@@ -1,11 +1,10 @@
 import type { OperatorFactory } from '../graph/node.ts'
 import { NO_HEADERS, OldValue, refusePromise, Row } from '../row.ts'
 import type { StepContext } from '../task/step-context.ts'
-import type { Store, StoreSpec } from '../task/store.ts'
-import { plainKeys } from '../task/keys.ts'
-import { type Format, type FormatContext, json } from '@millrace/client'
+import type { Format, FormatContext } from '@millrace/client'
 import { forState } from '../task/state-format.ts'
 import type { Join } from './stream-join.ts'
+import { type Send, type Subscriber, Subscribers } from './subscribers.ts'
 import { emitChange, orNothing, type TableReader } from './tables.ts'
 
 // A foreign-key join takes three steps, because the rows of both sides are in different partitions:
@@ -13,15 +12,6 @@ import { emitChange, orNothing, type TableReader } from './tables.ts'
 // 1. The left side subscribes to the key that it refers to: `subscribe` writes to a repartition topic.
 // 2. `respond`, beside the right table, stores the subscribers. It responds at once, and again whenever the right value changes.
 // 3. `resolve`, beside the left table, joins the response with the current left value, unless that refers to another key by now.
-
-/**
- * A left key, as bytes in Base64, and the partition of its row. These bytes need not be those of the topic, which may have chosen another partition. Earlier versions
- * leave the partition out, in messages and in the state.
- */
-export interface Subscriber {
-  readonly from: string
-  readonly partition?: number | undefined
-}
 
 /** A left key subscribes to a right key, or unsubscribes. */
 export interface Subscription extends Subscriber {
@@ -105,61 +95,6 @@ export function subscribe(
   }
 }
 
-/** An entry in the list of the subscribers of a right key. The entry with an empty `from` is the head. */
-interface Link {
-  readonly previous: string
-  readonly next: string
-  readonly partition?: number | undefined
-}
-
-/** Subscribers are a linked list in the state, because there may be too many for one entry, and a store has no scan. */
-export function subscriberStore(name: string): StoreSpec<readonly [string, string], Link> {
-  return { name, keys: plainKeys(json<readonly [string, string]>()), value: json<Link>(), role: 'internal' }
-}
-
-class Subscribers {
-  private readonly links: Store<readonly [string, string], Link>
-
-  constructor(links: Store<readonly [string, string], Link>) {
-    this.links = links
-  }
-
-  add(to: string, { from, partition }: Subscriber, timestamp: number): void {
-    const link = this.links.get([to, from])
-    if (link !== undefined) {
-      if (partition !== undefined && partition !== link.partition) this.change([to, from], { partition }, timestamp)
-      return
-    }
-    const head = this.links.get([to, '']) ?? { previous: '', next: '' }
-    this.links.set([to, ''], { previous: '', next: from }, timestamp)
-    this.links.set([to, from], { previous: '', next: head.next, partition }, timestamp)
-    if (head.next !== '') this.change([to, head.next], { previous: from }, timestamp)
-  }
-
-  remove(to: string, from: string, timestamp: number): void {
-    const link = this.links.get([to, from])
-    if (link === undefined) return
-    this.links.delete([to, from], timestamp)
-    if (link.previous === '' && link.next === '') return this.links.delete([to, ''], timestamp)
-    this.change([to, link.previous], { next: link.next }, timestamp)
-    if (link.next !== '') this.change([to, link.next], { previous: link.previous }, timestamp)
-  }
-
-  *of(to: string): Generator<Subscriber> {
-    let from = this.links.get([to, ''])?.next ?? ''
-    while (from !== '') {
-      const link = this.links.get([to, from])
-      yield { from, partition: link?.partition }
-      from = link?.next ?? ''
-    }
-  }
-
-  private change(at: readonly [string, string], change: Partial<Link>, timestamp: number): void {
-    const link = this.links.get(at)
-    if (link !== undefined) this.links.set(at, { ...link, ...change }, timestamp)
-  }
-}
-
 /** The table of one side, and the formats of the right keys and values. */
 interface Side {
   readonly table: TableReader<unknown, unknown>
@@ -170,28 +105,33 @@ interface Side {
 /** Input 0 has the subscriptions, input 1 the changes of the right table. */
 export function respond(store: string, { table, keys, values }: Side): OperatorFactory {
   return (context) => {
-    const subscribers = new Subscribers(context.store(store))
     const lookup = table(context)
     const emit = context.output()
-    const send = (to: Subscriber, of: string, { value, row }: { readonly value: unknown; readonly row: Row }): void => {
-      const { value: text, error } = orNothing(() => (value === null ? null : values.encode(value)))
-      emit(new Row(to, { of, value: text } satisfies SubscriptionResponse, row))
-      if (error !== undefined) context.failed(error.cause, row)
+    const sender = (of: string, row: Row): Send => {
+      let response: SubscriptionResponse | undefined
+      return (to) => {
+        if (response === undefined) {
+          const { value, error } = orNothing(() => (row.value === null ? null : values.encode(row.value)))
+          response = { of, value }
+          if (error !== undefined) context.failed(error.cause, row)
+        }
+        emit(new Row(to, response, row))
+      }
     }
+    const current = (key: unknown, time: number): Row => {
+      const { value = null, timestamp } = lookup(key)
+      return new Row(key, value, { timestamp: Math.max(timestamp, time), headers: NO_HEADERS })
+    }
+    const subscribers = new Subscribers(context, store, (of, time) => sender(of, current(keys.decode(of), time)))
     return (row, input) => {
       const refused = input === 0 ? (row.value as Subscription).refused : undefined
       const of = keys.encode(context.equalKey(refused === undefined ? row.key : keys.decode(refused)))
-      if (input === 1) {
-        for (const to of subscribers.of(of)) send(to, of, { value: row.value, row })
-        return
-      }
+      if (input === 1) return subscribers.notify(of, row.timestamp, sender(of, row))
       const { isOver, ...subscriber } = row.value as Subscription
-      if (refused !== undefined) return send(subscriber, of, { value: null, row })
+      if (refused !== undefined) return sender(of, new Row(null, null, row))(subscriber)
       if (isOver) return subscribers.remove(of, subscriber.from, row.timestamp)
       subscribers.add(of, subscriber, row.timestamp)
-      const { value = null, timestamp } = lookup(row.key)
-      const source = { timestamp: Math.max(timestamp, row.timestamp), headers: NO_HEADERS }
-      send(subscriber, of, { value, row: new Row(row.key, null, source) })
+      sender(of, current(row.key, row.timestamp))(subscriber)
     }
   }
 }

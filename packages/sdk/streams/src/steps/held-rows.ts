@@ -6,6 +6,7 @@ import { Lists, listStore } from '../task/lists.ts'
 import { extendedJson, forState } from '../task/state-format.ts'
 import type { StepContext } from '../task/step-context.ts'
 import type { StoreSpec } from '../task/store.ts'
+import type { Timers } from '../task/timers.ts'
 
 interface Held {
   readonly value: unknown
@@ -29,7 +30,7 @@ export function heldStore(name: string, key: Format<unknown>, value: Format<unkn
       return { ...row, value, bytes: format === JSON_FORMAT ? bytes : null }
     },
   }
-  return { ...listStore(name, key, held), isAdded: true, hasTimers: true, writeOrder: 'last' }
+  return { ...listStore(name, key, held), isAdded: true, writeOrder: 'last' }
 }
 
 /**
@@ -42,15 +43,26 @@ export class HeldRows {
   private readonly receive: (row: Row) => void
   /** By key: how many lists there are, and the bounds of their times. */
   private readonly keys = new Map<string, { readonly first: number; readonly last: number; readonly lists: number }>()
-  /** The keys that were stored when the task started. */
-  readonly stored: readonly PartKey[]
+  private readonly store: string
 
   constructor(context: StepContext, store: string, receive: (row: Row) => void) {
     this.context = context
     this.lists = new Lists(context.store(store))
     this.receive = receive
-    this.stored = context.storedKeys<PartKey>(store).filter(({ part }) => part === 0)
-    for (const { key, start } of this.stored) this.count(key, start, 1)
+    this.store = store
+  }
+
+  /**
+   * Finds the stored rows, and sets their timers again. A worker of an earlier release, which ignores these timers, may
+   * have owned the task in the meantime.
+   */
+  restore(timers: Timers): void {
+    const found = ({ key, start, part }: PartKey): void => {
+      if (part > 0) return
+      this.count(key, start, 1)
+      timers.set(start, key)
+    }
+    this.context.load(this.context.scan<PartKey>(this.store).each(found))
   }
 
   /** Whether rows of the key wait. */

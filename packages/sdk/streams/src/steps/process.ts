@@ -99,8 +99,7 @@ export class ProcessOperator implements ProcessContext {
       wall: context.timers(step.timers, (time, key) => this.fire('wall', time, key), 'wall'),
     }
     this.held = new HeldRows(context, step.held, (row) => this.handle(row))
-    // A worker of an earlier version, which ignores these timers, may have owned the task in the meantime.
-    for (const { key, start } of this.held.stored) this.queues.event.set(start, key)
+    this.held.restore(this.queues.event)
     for (const [name, { store, expiry }] of Object.entries(step.state)) {
       const entries = expiringStore<unknown, unknown>(context, store, expiry)
       this.state[name] = this.keyState(entries)

@@ -12,6 +12,7 @@ export class Pending {
   private readonly waiting: { readonly resolve: () => void; readonly reject: (error: unknown) => void }[] = []
   private readonly drains: (() => void)[] = []
   private readonly limits: (() => boolean)[] = []
+  private readonly stragglers: (() => number)[] = []
   /** Calls without a timeout, the oldest first. `since` is what `waitedMs` was when they began. */
   private readonly watched = new Set<{ readonly since: number; readonly giveUp: (waitedMs: number) => void }>()
   private waitedMs = 0
@@ -25,6 +26,20 @@ export class Pending {
   /** While it is full, the task should get no records, and its timers should wait. */
   get isFull(): boolean {
     return this.count > 0 && (this.count >= MAX_ROWS || this.limits.some((isFull) => isFull()))
+  }
+
+  /** When the oldest call began for which other slots are idle, or Infinity. */
+  get stragglerSince(): number {
+    return Math.min(...this.stragglers.map((since) => since()))
+  }
+
+  /** Whether `settled` would resolve or reject at once. */
+  get isSettled(): boolean {
+    return this.count === 0 || this.failure !== null
+  }
+
+  reportStraggler(since: () => number): void {
+    this.stragglers.push(since)
   }
 
   limit(isFull: () => boolean): void {
@@ -62,7 +77,8 @@ export class Pending {
     })
   }
 
-  private drain(): void {
+  /** Flushes partial batches. */
+  drain(): void {
     for (const run of this.drains) run()
   }
 

@@ -1,6 +1,8 @@
 import type { ConsumedRecord } from '@millrace/client'
 import { Row, type StreamRecord } from '../row.ts'
 import type { Changes } from './changes.ts'
+import type { Job } from './jobs.ts'
+import type { KeyScan } from './key-scan.ts'
 import type { Store } from './store.ts'
 import type { TimerClock, OnTimer, Timers } from './timers.ts'
 
@@ -10,8 +12,15 @@ export interface StepContext {
   readonly partition: number
   /** One of the step's `stores` or `reads`. */
   store<K, V>(name: string): Store<K, V>
-  /** The keys that a store with `hasTimers` had when the task started. */
-  storedKeys<K>(store: string): K[]
+  scan<K>(store: string): KeyScan<K>
+  /** Runs a job that emits nothing, before the task starts. */
+  load(job: Job): void
+  /** Completes a job before the next record or timer. The watermark of the step waits for it. */
+  defer(job: Job): void
+  /** Runs a job in turns with the records. */
+  inBackground(job: Job): void
+  /** Whether the turn is over, so that a step must defer the rest of a long job. */
+  readonly mustPause: () => boolean
   /** The function that emits a row to the steps downstream of an output. */
   output(name?: string): (row: Row) => void
   /** Timers in event time, or by another `clock`. The step must have a store from `timerStore` with this name. */
@@ -66,6 +75,10 @@ export interface PendingWork {
   watch(giveUp: (waitedMs: number) => void): () => void
   /** Calls `run` whenever the task waits until nothing is pending: a partial batch must be flushed then. */
   onDrain(run: () => void): void
+  /** The time on the clock of `after`. */
+  now(): number
+  /** Registers a function that returns when a call began for which the other slots of the step are idle, or Infinity. */
+  reportStraggler(since: () => number): void
   /** Backpressure: while `isFull` holds, the task accepts no records, and its timers wait. */
   limit(isFull: () => boolean): void
 }

@@ -1,21 +1,20 @@
 import type { StepNode } from '../graph/node.ts'
 import { timerRow } from '../row.ts'
 import { restoredTime, type StepWatermark } from './event-time.ts'
+import type { Job, Jobs } from './jobs.ts'
 import type { PartKey } from './keys.ts'
-import type { Chunk } from './lists.ts'
 import type { StepContext } from './step-context.ts'
-import type { Store } from './store.ts'
 import type { TaskOptions } from './task-options.ts'
-import { type TimerClock, TimerQueue, type OnTimer, type Timers } from './timers.ts'
-
-type TimerStore = Store<PartKey<string>, Chunk<unknown>>
+import { BUCKET_LIMIT } from './timer-buckets.ts'
+import { type TimerClock, TimerQueue, type OnTimer, type Timers, type TimerStore } from './timers.ts'
 
 /** The entry of a step's first timer store that holds its watermark. Earlier releases ignore it. */
 const WATERMARK: PartKey<string> = { key: 'watermark', start: 0, part: 0 }
 
 export interface StepTimersDeps {
   readonly watermark: StepWatermark
-  readonly context: Pick<StepContext, 'store' | 'storedKeys' | 'keyId' | 'failed' | 'gracePeriods'>
+  readonly jobs: Jobs
+  readonly context: Pick<StepContext, 'store' | 'scan' | 'mustPause' | 'keyId' | 'failed' | 'gracePeriods'>
   readonly options: Pick<TaskOptions, 'host' | 'now' | 'mayRepeat'>
 }
 
@@ -55,13 +54,13 @@ export class StepTimers {
 
   create(name: string, onTimer: OnTimer, clock: TimerClock = 'event'): Timers {
     const { shiftMs } = this
-    const { context, options } = this.deps
-    const lists = context.storedKeys<PartKey<string>>(name).filter(({ part }) => part === 0)
-    if (this.store === null) this.restore(context.store(name), lists)
+    const { context, jobs } = this.deps
+    if (this.store === null) jobs.load(this.restore(name))
     const queue = new TimerQueue(clock, {
       store: context.store(name),
-      buckets: lists.filter(({ key }) => key === clock).map(({ start }) => start),
-      mustPause: () => options.host.mustPause?.() === true,
+      scan: context.scan(name),
+      jobs,
+      mustPause: () => jobs.isBlocking || context.mustPause(),
       keyId: context.keyId,
       onTimer: (time, key, mark) => {
         try {
@@ -96,7 +95,7 @@ export class StepTimers {
   fire(clock: TimerClock, time: number): void {
     const until = time + this.shiftMs
     for (const queue of this.queues[clock]) {
-      if (queue.next <= until && this.deps.options.host.holdsTimers?.() !== true) queue.fire(until)
+      if (queue.next <= until && !this.isHeld) queue.fire(until)
       // After a pause, a TTL must not delete the state that the remaining timers need.
       if (queue.next <= until) return
     }
@@ -115,12 +114,24 @@ export class StepTimers {
     this.committed = this.committing
   }
 
-  private restore(store: TimerStore, lists: readonly PartKey<string>[]): void {
-    this.store = store
+  private get isHeld(): boolean {
+    return this.deps.jobs.isBlocking || this.deps.options.host.holdsTimers?.() === true
+  }
+
+  private *restore(name: string): Job {
+    const store: TimerStore = (this.store = this.deps.context.store(name))
     const stored = store.get(WATERMARK)?.items[0]?.time
     this.committed = restoredTime(stored, this.deps.options.now)
     this.watermark.close(this.committed)
-    if (stored !== undefined || lists.length === 0 || 'session' in this.node.settings) return
+    if (stored !== undefined || 'session' in this.node.settings) return
+    const scan = this.deps.context.scan<PartKey<string>>(name)
+    const lists: PartKey<string>[] = []
+    for (const key of Object.keys(this.queues)) {
+      const from = { key, start: 0, part: 0 }
+      const [found] = yield* scan.page(from, { ...from, start: BUCKET_LIMIT }, { reverse: true })
+      if (found !== undefined) lists.push({ ...found, part: 0 })
+    }
+    if (lists.length === 0) return
     // An earlier release has written this state. Except in sessions, its last timer tells with which grace period it has closed windows.
     const last = store.get(lists.reduce((a, b) => (a.start > b.start ? a : b)))?.items.at(-1)
     this.watermark.close(this.watermark.reached - (this.deps.context.gracePeriods[last?.mark ?? 0] ?? Infinity))

@@ -4,8 +4,8 @@ import type { KeyCodec } from './keys.ts'
 import { asBytes, INTERNAL_BYTES, NO_LIMITS, RefusedError, sizeRefusal, type TopicLimits } from './topic-limits.ts'
 
 /**
- * What a step sees of its state. Reads are synchronous and read one key: there is no scan, because LevelDB has none that is synchronous. What has to
- * be found in order is kept in timers and lists. Values are never changed in place, only replaced.
+ * What a step sees of its state. Reads are synchronous and read one key. LevelDB has no synchronous scan, so only jobs
+ * can use a `KeyScan`. Values are never changed in place, only replaced.
  */
 export interface Store<K, V> {
   get(key: K): V | undefined
@@ -44,13 +44,17 @@ export interface StoreSpec<K = any, V = any> {
   readonly role: 'table' | 'windows' | 'internal'
   /** Unknown to earlier versions of this library. Their workers would treat a description that lists it as a loss of state. */
   readonly isAdded?: boolean
-  /** Its keys are loaded when a task starts. */
-  readonly hasTimers?: boolean
   /**
-   * Whether its changes are written before or after those of the other stores. Without transactions, a crash can leave a partial commit: a timer must be written
-   * before the state that it serves, and a buffered row must remain until its results are written.
+   * Whether its changes are written before or after those of the other stores. With `around`, values come first and
+   * tombstones last. Without transactions, a crash can leave a partial commit: a timer must exist as long as the state
+   * that it serves, and a buffered row must remain until its results are written.
    */
-  readonly writeOrder?: 'first' | 'last'
+  readonly writeOrder?: 'first' | 'last' | 'around'
+  /**
+   * A commit without a transaction writes this entry before its changes, and deletes it after them. A step whose
+   * entries depend on each other finds it after a partial commit.
+   */
+  readonly partialMark?: { readonly key: K; readonly value: V }
 }
 
 /** What the database has for a key: the value of the last change and its timestamp. */
@@ -67,27 +71,34 @@ export interface StoreChange {
   readonly key: Uint8Array
   readonly value: Uint8Array | null
   readonly timestamp: number
+  readonly order?: 'first' | 'last' | undefined
 }
 
 /** Changes in the order in which they must be written. */
-export function inOrder(stores: readonly StoreSpec[], changes: readonly StoreChange[]): StoreChange[][] {
-  const orders = new Map(stores.map(({ name, writeOrder }) => [name, writeOrder]))
-  const groups = Map.groupBy(changes, ({ store }) => orders.get(store))
+export function inOrder(changes: readonly StoreChange[]): StoreChange[][] {
+  const groups = Map.groupBy(changes, ({ order }) => order)
   return (['first', undefined, 'last'] as const).map((order) => groups.get(order) ?? [])
 }
+
+/** The approximate memory of a cached entry, without its key and value. */
+const ENTRY_BYTES = 200
 
 interface Entry<K, V> extends StoreEntry<V> {
   readonly key: K
   value: V | undefined
   timestamp: number
   isDirty: boolean
+  /** Whether the database has the key, or will have it with the changes that were taken. */
+  isStored: boolean
+  /** Its size when it was last read or written. */
+  bytes: number
   /** With `checks`: the value of a change that was not taken yet, as it was set. */
   checked: Uint8Array | null
 }
 
 export interface StoreOptions {
   readonly read: ReadCommitted
-  /** How many clean entries are cached. */
+  /** The size of each generation of the cache, in bytes. */
   readonly capacity: number
   /** Whether values are frozen. */
   readonly freezes?: boolean
@@ -95,6 +106,8 @@ export interface StoreOptions {
   readonly limits?: () => TopicLimits
   /** As `checksState` of the task. */
   readonly checks?: boolean
+  /** Whether a commit can be written in part. */
+  readonly mayRepeat?: boolean
 }
 
 /** The commit has a value that cannot be stored. It is unknown which record it came from. */
@@ -112,18 +125,21 @@ export class UnstorableError extends Error {
  * `older` those before.
  */
 export class TaskStore<K, V> implements Store<K, V> {
-  private readonly spec: StoreSpec<K, V>
+  readonly spec: StoreSpec<K, V>
   private readonly readCommitted: ReadCommitted
-  private readonly context: { readonly key: FormatContext; readonly value: FormatContext }
+  readonly context: { readonly key: FormatContext; readonly value: FormatContext }
   private readonly capacity: number
   private readonly freezes: boolean
   private readonly limits: () => TopicLimits
   private readonly checks: boolean
+  private readonly partialMark: StoreSpec<K, V>['partialMark']
   private recent = new Entries<K, V>()
   private older = new Entries<K, V>()
   private dirty: Entry<K, V>[] = []
-  /** Whether changes were taken that `readCommitted` may not return yet. */
-  private isWriting = false
+  /** The changes that were taken, until `readCommitted` returns them. */
+  private writing: readonly Entry<K, V>[] = []
+  /** The size of the changes with which `recent` began. */
+  private carriedBytes = 0
 
   constructor(spec: StoreSpec<K, V>, topic: string, options: StoreOptions) {
     const { read, capacity, freezes = false, limits = () => NO_LIMITS, checks = false } = options
@@ -133,7 +149,17 @@ export class TaskStore<K, V> implements Store<K, V> {
     this.freezes = freezes
     this.limits = limits
     this.checks = checks
+    this.partialMark = options.mayRepeat === true ? spec.partialMark : undefined
     this.context = { key: { topic, part: 'key' }, value: { topic, part: 'value' } }
+  }
+
+  get changeCount(): number {
+    return this.dirty.length
+  }
+
+  /** Returns the keys that have a value which the database may lack. */
+  uncommittedKeys(): K[] {
+    return [...this.writing, ...this.dirty].filter(({ value }) => value !== undefined).map(({ key }) => key)
   }
 
   get(key: K): V | undefined {
@@ -142,12 +168,14 @@ export class TaskStore<K, V> implements Store<K, V> {
 
   entry(key: K): Entry<K, V> {
     const { keys } = this.spec
-    const [group, id] = [keys.group(key), keys.id(key)]
+    const group = keys.group(key)
+    const id = keys.id(key)
     let entry = this.recent.get(group, id)
     if (entry !== undefined) return entry
     entry = this.older.get(group, id) ?? this.committed(key)
     // Others read a global table for a long time without a commit.
-    if (this.capacity > 0 && !this.isWriting && this.recent.size >= this.capacity + 2 * this.dirty.length) this.trim()
+    const isFull = this.capacity > 0 && this.recent.bytes >= this.capacity + 2 * this.carriedBytes
+    if (isFull && this.writing.length === 0) this.trim()
     this.recent.add(group, id, entry)
     return entry
   }
@@ -169,9 +197,10 @@ export class TaskStore<K, V> implements Store<K, V> {
 
   /** The changes since the last call, each key once. They must be committed, or the task be discarded. Throws `UnstorableError`. */
   takeChanges(): StoreChange[] {
-    let changes: StoreChange[]
+    const changes: StoreChange[] = []
     try {
-      changes = this.dirty.map(({ key, value, timestamp }) => this.encode(key, value, timestamp))
+      // A key that was created and deleted since the last commit needs no tombstone.
+      for (const entry of this.dirty) if (entry.value !== undefined || entry.isStored) changes.push(this.take(entry))
     } catch (error) {
       throw new UnstorableError(error)
     }
@@ -179,28 +208,48 @@ export class TaskStore<K, V> implements Store<K, V> {
       entry.isDirty = false
       entry.checked = null
     }
+    this.writing = this.dirty
     this.dirty = []
-    this.isWriting = changes.length > 0
-    return changes
+    return this.withPartialMark(changes)
   }
 
   /** Called when `readCommitted` returns all changes that were taken: only then may an entry be evicted. */
   trim(): void {
-    this.isWriting = false
-    if (this.recent.size < this.capacity || this.recent.size === 0) return
+    this.writing = []
+    if (this.recent.bytes < this.capacity || this.recent.bytes === 0) return
     const { keys } = this.spec
     // Without a capacity, each read after a commit decodes the stored bytes.
     this.older = this.capacity === 0 ? new Entries() : this.recent
     this.recent = new Entries()
     for (const entry of this.dirty) this.recent.add(keys.group(entry.key), keys.id(entry.key), entry)
+    this.carriedBytes = this.recent.bytes
   }
 
   /** The committed state was replaced. Changes that were not taken are lost. */
   forget(): void {
-    this.isWriting = false
+    this.writing = []
     this.dirty = []
     this.recent = new Entries()
     this.older = new Entries()
+  }
+
+  private take(entry: Entry<K, V>): StoreChange {
+    const change = this.encode(entry.key, entry.value, entry.timestamp)
+    const bytes = ENTRY_BYTES + change.key.length + (change.value?.length ?? 0)
+    this.recent.bytes += bytes - entry.bytes
+    entry.bytes = bytes
+    entry.isStored = change.value !== null
+    // A raw value is a part of a fetched batch, which would stay in memory with it.
+    if (change.value !== null && change.value === entry.value) entry.value = Buffer.from(change.value) as V
+    return change
+  }
+
+  private withPartialMark(changes: StoreChange[]): StoreChange[] {
+    const [first] = changes
+    if (this.partialMark === undefined || first === undefined) return changes
+    const mark = this.encode(this.partialMark.key, this.partialMark.value, first.timestamp)
+    const others = changes.filter(({ key }) => Buffer.compare(key, mark.key) !== 0)
+    return [{ ...mark, order: 'first' }, ...others, { ...mark, value: null, order: 'last' }]
   }
 
   private change(entry: Entry<K, V>, value: V | undefined, timestamp: number): void {
@@ -225,25 +274,29 @@ export class TaskStore<K, V> implements Store<K, V> {
   }
 
   private encode(given: K, value: V | undefined, timestamp: number): StoreChange {
-    const { keys, value: format, name: store } = this.spec
+    const { keys, value: format, name: store, writeOrder } = this.spec
     const key = keys.encode(given, this.context.key)
     const bytes = value === undefined ? null : asBytes(format.encode(value, this.context.value))
     const problem = sizeRefusal(this.limits(), key.length + (bytes?.length ?? 0) + INTERNAL_BYTES)
     if (problem !== null) throw new RefusedError(`the value in the state store ${store} ${problem}`)
-    return { store, key, value: bytes, timestamp }
+    const order = writeOrder === 'around' ? (bytes === null ? 'last' : 'first') : writeOrder
+    return { store, key, value: bytes, timestamp, order }
   }
 
   private committed(key: K): Entry<K, V> {
-    const stored = this.readCommitted(this.spec.keys.encode(key, this.context.key))
+    const encoded = this.spec.keys.encode(key, this.context.key)
+    const stored = this.readCommitted(encoded)
     const value = stored === undefined ? undefined : this.spec.value.decode(stored.value, this.context.value)
     if (this.freezes) freeze(value)
-    return { key, value, timestamp: stored?.timestamp ?? -Infinity, isDirty: false, checked: null }
+    const bytes = ENTRY_BYTES + encoded.length + (stored?.value.length ?? 0)
+    const isStored = stored !== undefined
+    return { key, value, timestamp: stored?.timestamp ?? -Infinity, isDirty: false, isStored, bytes, checked: null }
   }
 }
 
 /** Entries by the group and the id of their keys. */
 class Entries<K, V> {
-  size = 0
+  bytes = 0
   private readonly groups = new Map<string | number, Map<string | number, Entry<K, V>>>()
 
   get(group: string | number, id: string | number): Entry<K, V> | undefined {
@@ -252,7 +305,7 @@ class Entries<K, V> {
 
   /** Only for keys that are not there. */
   add(group: string | number, id: string | number, entry: Entry<K, V>): void {
-    this.size++
+    this.bytes += entry.bytes
     const entries = this.groups.get(group)
     if (entries === undefined) this.groups.set(group, new Map([[id, entry]]))
     else entries.set(id, entry)

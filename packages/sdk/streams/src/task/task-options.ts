@@ -1,5 +1,6 @@
 import type { SubTopology } from '../graph/topology.ts'
 import type { ChannelTimes } from './event-time.ts'
+import type { KeyPage, ScanRange } from './key-scan.ts'
 import type { StepError } from './step-error.ts'
 import type { Store, StoreChange, StoredValue } from './store.ts'
 import type { TopicLimits, RecordContent } from './topic-limits.ts'
@@ -13,13 +14,13 @@ export interface OutputRecord extends RecordContent {
 }
 
 /**
- * What a task needs from its host: a worker with LevelDB and a cluster, or a test driver with maps. All calls are synchronous.
+ * What a task needs from its host: a worker with LevelDB and a cluster, or a test driver with maps.
  */
 export interface TaskHost {
   /** What the database has for a key. The changes of `commit` must be in it before `written` is called. */
   read(store: string, key: Uint8Array): StoredValue | undefined
-  /** The keys of a store that has timers. Called only when the task is created, so they can be loaded before. */
-  timerKeys(store: string): Iterable<Uint8Array>
+  /** Reads keys from the database. A host that returns promises awaits `jobs.loaded()` before it uses a new task. */
+  keys(store: string, range: ScanRange): KeyPage | Promise<KeyPage>
   /** A global table. */
   global(store: string): Store<unknown, unknown>
   /** Takes a record for the transaction, or for the next write before the commit. */
@@ -28,7 +29,7 @@ export interface TaskHost {
   limits?(topic: string): TopicLimits
   /** The current time on the clock of `advance`, without its pauses. Timeouts start from it, because the last call of `advance` can be long ago. */
   now?(): number
-  /** A row has left an asynchronous step. */
+  /** A row has left an asynchronous step, or the database has responded to a job. */
   answered?(): void
   /** Whether this call has taken too long. The remaining due timers then wait for the next call of `advance`. */
   mustPause?(): boolean
@@ -54,8 +55,10 @@ export interface TaskOptions {
   readonly idleMs: number
   /** How long records wait for a commit, before which the tasks downstream of a repartition topic cannot read them. Default: 0. */
   readonly commitMs?: number
-  /** How many clean entries of each store stay cached after a commit. */
-  readonly cachedEntries: number
+  /** The size of each of the two generations in the cache of a store. */
+  readonly cacheBytes: number
+  /** How many keys a scan reads at a time. Default: 256. */
+  readonly pageSize?: number
   /** Freezes stored values, so that a function that mutates one fails instead of corrupting the state. It is slow, so it is for tests. */
   readonly freezes?: boolean
   /** Encodes each stored value when it is set, so that one that cannot be stored fails its record. Otherwise `set` is faster, and `commit` throws. */

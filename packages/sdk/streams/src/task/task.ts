@@ -1,18 +1,11 @@
 import type { ConsumedRecord } from '@millrace/client'
-import type { Receive, SinkNode, StepNode, Input } from '../graph/node.ts'
-import { changelogTopic, hasTtl, inputsOf, type SubTopology, upstreamOfLookups } from '../graph/topology.ts'
+import type { Receive, SinkNode, StepNode } from '../graph/node.ts'
+import { changelogTopic } from '../graph/topology.ts'
 import type { Row } from '../row.ts'
 import { Changes } from './changes.ts'
-import {
-  type ChannelTimes,
-  type Clock,
-  finite,
-  isPlausible,
-  type Marker,
-  restoredTime,
-  StepWatermark,
-  type Watermark,
-} from './event-time.ts'
+import { type Clock, finite, isPlausible, type Marker, type StepWatermark } from './event-time.ts'
+import { type Job, Jobs } from './jobs.ts'
+import { KeyScan } from './key-scan.ts'
 import { keyText, withSortedFields } from './keys.ts'
 import { Pending } from './pending.ts'
 import { sinkOperator } from './sink.ts'
@@ -20,14 +13,10 @@ import { firstRecord, joinedFirst, Source } from './source.ts'
 import type { PendingWork, StepContext } from './step-context.ts'
 import { StepErrors } from './step-error.ts'
 import { StepTimers } from './step-timers.ts'
-import { type ReadCommitted, type Store, type StoreSpec, TaskStore } from './store.ts'
+import { type ReadCommitted, type Store, TaskStore } from './store.ts'
 import type { TaskHost, TaskOptions, TaskCommit } from './task-options.ts'
 import { NO_LIMITS, type TopicLimits } from './topic-limits.ts'
-
-type Receivers = ReadonlyMap<string, Receive>
-
-/** The suffix of a step's name among the committed watermarks of a source. */
-const STEP_SUFFIX = ' @'
+import { forwarder, type Receivers, STEP_SUFFIX, stepWatermarks } from './wiring.ts'
 
 /**
  * One sub-topology for one partition. It has no threads, promises or clocks of its own: records and the time come in through `process` and
@@ -39,6 +28,7 @@ const STEP_SUFFIX = ' @'
 export class Task {
   readonly id: string
   readonly pending = new Pending()
+  readonly jobs: Jobs
   private readonly host: TaskHost
   private readonly errors: StepErrors
   private readonly stores: ReadonlyMap<string, TaskStore<unknown, unknown>>
@@ -75,9 +65,10 @@ export class Task {
 
   constructor(options: TaskOptions) {
     const { application, subTopology, partition, host } = options
-    const { cachedEntries: capacity, freezes = false, checksState: checks = false } = options
+    const { cacheBytes: capacity, mayRepeat = false, freezes = false, checksState: checks = false } = options
     this.id = `${subTopology.id}_${partition}`
     this.host = host
+    this.jobs = new Jobs({ mustPause: () => host.mustPause?.() === true, wake: () => host.answered?.() })
     this.errors = new StepErrors((error) => host.failed(error))
     this.hasRun = Object.keys(options.times ?? {}).length > 0
     this.clock = { now: options.now, realTime: options.now }
@@ -87,7 +78,7 @@ export class Task {
         const read: ReadCommitted = (key) => host.read(spec.name, key)
         const topic = changelogTopic(application, spec)
         const limits = (): TopicLimits => this.limits(topic)
-        return [spec.name, new TaskStore(spec, topic, { read, capacity, freezes, limits, checks })]
+        return [spec.name, new TaskStore(spec, topic, { read, capacity, freezes, limits, checks, mayRepeat })]
       }),
     )
     this.equalKey = options.hasSortedKeys === true ? withSortedFields : (key) => key
@@ -139,6 +130,7 @@ export class Task {
     this.pending.advance(this.clock.now)
     if (!this.hasWallTimersLeft) this.wallTimers = wallClock
     this.errors.call(() => {
+      if (this.host.holdsTimers?.() !== true) this.jobs.run()
       this.moveTime()
       for (const timers of this.timers) timers.fire('wall', this.wallTimers)
     })
@@ -176,10 +168,15 @@ export class Task {
     })
   }
 
-  /** Whether timers are due that had to wait. They come before the next record. */
+  /** Whether timers or a job had to pause. They come before the next record. */
   get hasDue(): boolean {
     for (const timers of this.timers) if (timers.isDue || timers.next('wall') <= this.wallTimers) return true
-    return false
+    return this.jobs.isBlocking
+  }
+
+  /** How many entries of the stores have changed since the last commit. */
+  get changeCount(): number {
+    return [...this.stores.values()].reduce((sum, store) => sum + store.changeCount, 0)
   }
 
   /** Abandons the task. Asynchronous steps start no more calls, because another task resumes from the last commit. */
@@ -244,7 +241,7 @@ export class Task {
   }
 
   private step(node: StepNode, receivers: Receivers, options: TaskOptions): Receive {
-    const { errors, host } = this
+    const { errors, host, jobs } = this
     const watermark = this.watermarks.get(node.name) as StepWatermark
     const counters = this.stepCounters[node.name] ?? {}
     const gracePeriods = Object.hasOwn(options.gracePeriods ?? {}, node.name)
@@ -257,10 +254,11 @@ export class Task {
       pending: this.pendingWork(node.name),
       output: (output) => forwarder(options.subTopology, { node: node.name, output }, receivers),
       store: <K, V>(name: string) => (this.stores.get(name) ?? host.global(name)) as Store<K, V>,
-      storedKeys: <K>(store: string) => {
-        const { keys } = node.stores.find(({ name }) => name === store) as StoreSpec<K>
-        return Array.from(host.timerKeys(store), (bytes) => keys.decode(bytes, { topic: '', part: 'key' }))
-      },
+      scan: (store) => this.scan(store, options),
+      load: (job) => jobs.load(job),
+      defer: (job) => jobs.addUrgent(followedBy(job, watermark.hold())),
+      inBackground: (job) => jobs.addBackground(job),
+      mustPause: () => host.mustPause?.() === true,
       timers: (store, onTimer, clock) => timers.create(store, onTimer, clock),
       watermark: () => watermark.closed,
       safeWatermark: () => timers.safeWatermark,
@@ -279,10 +277,21 @@ export class Task {
       warn: host.warn,
       failed: (error, record) => errors.fail(node.name, record, error),
     }
-    const timers: StepTimers = new StepTimers(node, { watermark, context, options })
+    const timers: StepTimers = new StepTimers(node, { watermark, jobs, context, options })
     const receive = node.create(context)
     if (timers.isUsed) this.timers.unshift(timers)
     return receive
+  }
+
+  private scan<K>(name: string, { host, pageSize = 256 }: TaskOptions): KeyScan<K> {
+    const store = this.store(name) as TaskStore<K, unknown>
+    return new KeyScan({
+      keys: store.spec.keys,
+      context: store.context.key,
+      pageSize,
+      read: (range) => host.keys(name, range),
+      uncommitted: () => store.uncommittedKeys(),
+    })
   }
 
   private limits(topic: string): TopicLimits {
@@ -328,7 +337,9 @@ export class Task {
 
   private pendingWork(step: string): PendingWork {
     const { errors } = this
+    const now = (): number => Math.max(this.clock.now, this.host.now?.() ?? 0)
     return {
+      now,
       hasEnded: () => this.hasEnded,
       begin: (row) => {
         if (errors.input !== null) this.inputs.set(row, errors.input)
@@ -344,7 +355,8 @@ export class Task {
       resume: (row, run) => {
         this.outsideOfCalls(() => errors.within(this.inputs.get(row) ?? null, () => errors.guard(step, run)(row, 0)))
       },
-      after: (ms, run) => this.pending.at(Math.max(this.clock.now, this.host.now?.() ?? 0) + ms, run),
+      after: (ms, run) => this.pending.at(now() + ms, run),
+      reportStraggler: (since) => this.pending.reportStraggler(since),
       watch: (giveUp) => this.pending.watch(giveUp),
       onDrain: (run) => this.pending.onDrain(run),
       limit: (isFull) => this.pending.limit(isFull),
@@ -361,40 +373,7 @@ export class Task {
   }
 }
 
-function stepWatermarks(
-  sources: readonly Source[],
-  { subTopology, times = {}, now }: TaskOptions,
-): Map<string, StepWatermark> {
-  const partitions = new Map<string, Watermark>(sources.map(({ node, watermark }) => [node.name, watermark]))
-  const stored = Object.assign({}, ...Object.values(times)) as ChannelTimes
-  const steps = new Map<string, StepWatermark>()
-  // The clock must not expire a value that the backlog of another input still has to look up, or emit a result that looks up a value in that backlog.
-  const lookingUp = upstreamOfLookups(subTopology)
-  const backlogTime = (): number => Math.min(...sources.map((source) => source.backlogTime))
-  for (const node of subTopology.nodes) {
-    if (node.kind === 'source') continue
-    const { lateMs = 0, delayMs = 0 } = node.kind === 'step' ? node : {}
-    const inputs = node.inputs.flatMap((input) => partitions.get(input.node) ?? steps.get(input.node) ?? [])
-    const reached = restoredTime(stored[node.name + STEP_SUFFIX]?.[0], now)
-    const clockLimit = hasTtl(node) || lookingUp.has(node.name) ? backlogTime : undefined
-    steps.set(node.name, new StepWatermark(inputs, { lateMs, delayMs, clockLimit }, reached))
-  }
-  return steps
-}
-
-/** The function that emits a row to all nodes downstream of an output. */
-function forwarder({ nodes }: SubTopology, from: Input, receivers: Receivers): (row: Row) => void {
-  const targets = nodes.flatMap((target) =>
-    inputsOf(target).flatMap(({ node, output }, input) =>
-      node === from.node && output === from.output ? [{ receive: receivers.get(target.name) as Receive, input }] : [],
-    ),
-  )
-  const [first] = targets
-  if (first === undefined) return () => {}
-  if (targets.length === 1) return (row) => first.receive(row, first.input)
-  const last = targets.length - 1
-  return (row) => {
-    // A function may mutate its value, which the other steps share.
-    for (const [at, { receive, input }] of targets.entries()) receive(at < last ? row.copy() : row, input)
-  }
+function* followedBy(job: Job, done: () => void): Job {
+  yield* job
+  done()
 }

@@ -1,11 +1,11 @@
 import { Heap } from '@millrace/base'
 import { text, type Format } from '@millrace/client'
-import { keyText } from './keys.ts'
-import { type Item, Lists, listStore } from './lists.ts'
+import type { Jobs } from './jobs.ts'
+import type { KeyScan } from './key-scan.ts'
+import { keyText, type PartKey } from './keys.ts'
+import { type Chunk, type Item, Lists, listStore } from './lists.ts'
 import type { Store, StoreSpec } from './store.ts'
-
-/** Timers of one second are stored in one list. */
-const BUCKET_MS = 1000
+import { BUCKET_MS, TimerBuckets } from './timer-buckets.ts'
 
 /**
  * Keys of the lists. A step can have timers of all clocks in one store.
@@ -32,94 +32,163 @@ export interface Timers {
 
 /** The store for the timers of a step whose keys have this format. */
 export function timerStore(name: string, key: Format<unknown>): StoreSpec {
-  return { ...listStore(name, text, key), hasTimers: true, writeOrder: 'first' }
+  return { ...listStore(name, text, key), writeOrder: 'around' }
 }
 
-interface LoadedTimer extends Item<unknown> {
-  /** Timers of the same time fire in the order in which they were set. */
-  readonly order: number
+export type TimerStore = Store<PartKey<string>, Chunk<unknown>>
+
+/** The position in one part of a list whose second has come. It is also the key of that part. */
+interface Cursor extends PartKey<string> {
+  /** No timer that is left in the part is due before this time. */
+  time: number
+  /** These have a bit for each of the first and the last 32 items, which is set when the item has fired. */
+  low: number
+  high: number
+  /** The index in the heap, or -1. */
+  index: number
+}
+
+interface OpenBucket {
+  /** The cursors by part. */
+  readonly cursors: (Cursor | undefined)[]
+  /** How many of them are in the heap. */
+  active: number
 }
 
 export interface TimerQueueDeps {
-  readonly store: Store<never, never>
+  readonly store: TimerStore
+  readonly scan: KeyScan<PartKey<string>>
+  readonly jobs: Pick<Jobs, 'load'>
   readonly onTimer: OnTimer
-  /** The starts of the stored lists. */
-  readonly buckets: Iterable<number>
   /** Whether the other timers have to wait for the next call of `fire`. */
   readonly mustPause?: () => boolean
   readonly keyId?: (key: unknown) => string
 }
 
 /**
- * The timers of one step and one clock. They are state, in lists of a second each. Only the start of each list is in memory; the list itself is read
- * when its time has come. So a step can have many more timers than fit into memory.
+ * The timers of one step and one clock. They stay in the store, in lists of a second each. The list of the current
+ * second has a cursor in memory for each part of 64 timers, and a part is deleted when all of them have fired.
  */
 export class TimerQueue implements Timers {
   private readonly clock: TimerClock
+  private readonly store: TimerStore
   private readonly lists: Lists<string, unknown>
   private readonly onTimer: OnTimer
   private readonly mustPause: () => boolean
   private readonly keyId: (key: unknown) => string
-  /** Starts of lists that were not read yet. */
-  private readonly far = new Heap<number>((a, b) => a - b)
-  private readonly inFar = new Set<number>()
-  private readonly near = new Heap<LoadedTimer>((a, b) => a.time - b.time || a.order - b.order)
-  private nextOrder = 0
-  /** Lists whose timers are in `near`. */
-  private readonly loaded = new Set<number>()
+  private readonly buckets: TimerBuckets
+  private readonly open = new Map<number, OpenBucket>()
+  /** Timers of the same time fire in the order in which they were set. */
+  private readonly cursors = new Heap<Cursor>(
+    (a, b) => a.time - b.time || a.part - b.part,
+    (cursor, index) => void (cursor.index = index),
+  )
   /** The time whose timers fire now, and their keys with their marks. */
   private firing = -Infinity
   private readonly fired = new Set<string>()
 
-  constructor(
-    clock: TimerClock,
-    { store, onTimer, buckets, mustPause = () => false, keyId = keyText }: TimerQueueDeps,
-  ) {
+  constructor(clock: TimerClock, deps: TimerQueueDeps) {
+    const { store, scan, jobs, onTimer, mustPause = () => false, keyId = keyText } = deps
     this.clock = clock
+    this.store = store
     this.lists = new Lists(store)
     this.onTimer = onTimer
     this.mustPause = mustPause
     this.keyId = keyId
-    for (const bucket of buckets) this.addFar(bucket)
+    this.buckets = new TimerBuckets(clock, scan, jobs)
   }
 
   /** When the next timer may be due, or Infinity. */
   get next(): number {
-    return Math.min(this.nextFar, this.nextNear)
+    return Math.min(this.buckets.next, this.cursors.peek()?.time ?? Infinity)
   }
 
   set(time: number, key: unknown, mark = 0): void {
-    const bucket = Math.floor(time / BUCKET_MS) * BUCKET_MS
-    const item = { time, value: key, mark }
-    this.lists.add(this.clock, bucket, item)
-    if (this.loaded.has(bucket)) this.addNear(item)
-    else if (!this.inFar.has(bucket)) this.addFar(bucket)
+    const start = Math.floor(time / BUCKET_MS) * BUCKET_MS
+    this.lists.add(this.clock, start, { time, value: key, mark })
+    if (this.open.has(start)) this.schedule(start, this.lastPart(start), time)
+    else this.buckets.add(start)
   }
 
   forget(time: number, key: unknown): void {
-    const bucket = Math.floor(time / BUCKET_MS) * BUCKET_MS
-    if (this.loaded.has(bucket)) return
+    const start = Math.floor(time / BUCKET_MS) * BUCKET_MS
+    if (this.open.has(start)) return
     const id = this.keyId(key)
-    this.lists.remove(this.clock, bucket, (item) => item.time === time && this.keyId(item.value) === id)
+    this.lists.remove(this.clock, start, (item) => item.time === time && this.keyId(item.value) === id)
   }
 
   /** Calls `onTimer` for all timers up to `now`, in timestamp order, and once for each time, key and mark. */
   fire(now: number): void {
     // A timer that was set since the last call is a new one, even if its time is the same.
     this.firing = -Infinity
-    while (this.next <= now)
-      if (this.nextFar <= this.nextNear) this.load(this.far.pop() as number)
+    while (this.next <= now) {
+      const cursor = this.cursors.peek()
+      if (cursor !== undefined && cursor.time < this.buckets.next) {
+        const timer = this.take(cursor)
+        if (timer !== undefined && this.isFirst(timer)) this.onTimer(timer.time, timer.value, timer.mark)
+        else if (cursor.part === 0) continue
+        if (this.mustPause()) return
+      } else if (!this.openNext()) return
+    }
+  }
+
+  private openNext(): boolean {
+    const start = this.buckets.take()
+    if (start === undefined) return false
+    if (this.open.has(start)) return true
+    this.open.set(start, { cursors: [], active: 0 })
+    for (let part = 0, last = this.lastPart(start); part <= last; part++) this.schedule(start, part, start)
+    return true
+  }
+
+  private lastPart(start: number): number {
+    return this.store.get({ key: this.clock, start, part: 0 })?.last ?? 0
+  }
+
+  /** Makes sure that a part is read again at this time. */
+  private schedule(start: number, part: number, time: number): void {
+    const bucket = this.open.get(start) as OpenBucket
+    const cursor = (bucket.cursors[part] ??= { key: this.clock, start, part, time, low: 0, high: 0, index: -1 })
+    cursor.time = Math.min(cursor.time, time)
+    if (cursor.index >= 0) return this.cursors.update(cursor.index)
+    bucket.active++
+    this.cursors.push(cursor)
+  }
+
+  /** Takes the timer at the first cursor, if there is one, and moves the cursor to the next. */
+  private take(cursor: Cursor): Item<unknown> | undefined {
+    const items = this.store.get(cursor)?.items ?? []
+    let timer: Item<unknown> | undefined
+    let next = Infinity
+    for (let at = 0; at < items.length && next > cursor.time; at++) {
+      const [item, bit] = [items[at] as Item<unknown>, 1 << (at & 31)]
+      if (((at < 32 ? cursor.low : cursor.high) & bit) !== 0) continue
+      if (timer !== undefined || item.time > cursor.time) next = Math.min(next, item.time)
       else {
-        const timer = this.near.pop() as LoadedTimer
-        if (!this.isFirst(timer)) continue
-        this.onTimer(timer.time, timer.value, timer.mark)
-        if (this.mustPause()) break
+        timer = item
+        if (at < 32) cursor.low |= bit
+        else cursor.high |= bit
       }
-    for (const bucket of this.loaded)
-      if (bucket + BUCKET_MS <= this.nextNear) {
-        this.loaded.delete(bucket)
-        this.lists.clear(this.clock, bucket, bucket)
-      }
+    }
+    cursor.time = next
+    if (next < Infinity) this.cursors.update(0)
+    else this.finish(cursor)
+    return timer
+  }
+
+  /** Deletes the part of the first cursor. Part 0 stays until the end, because it has the length of the list. */
+  private finish(cursor: Cursor): void {
+    const { key, start, part } = cursor
+    const bucket = this.open.get(start) as OpenBucket
+    this.cursors.pop()
+    cursor.index = -1
+    if (part > 0) {
+      this.store.delete(cursor, start)
+      bucket.cursors[part] = undefined
+    }
+    if (--bucket.active > 0) return
+    this.open.delete(start)
+    this.store.delete({ key, start, part: 0 }, start)
   }
 
   private isFirst({ time, value: key, mark }: Item<unknown>): boolean {
@@ -129,28 +198,5 @@ export class TimerQueue implements Timers {
     if (this.fired.has(id)) return false
     this.fired.add(id)
     return true
-  }
-
-  private get nextFar(): number {
-    return this.far.peek() ?? Infinity
-  }
-
-  private get nextNear(): number {
-    return this.near.peek()?.time ?? Infinity
-  }
-
-  private addNear({ time, value, mark }: Item<unknown>): void {
-    this.near.push({ time, value, mark, order: this.nextOrder++ })
-  }
-
-  private addFar(bucket: number): void {
-    this.far.push(bucket)
-    this.inFar.add(bucket)
-  }
-
-  private load(bucket: number): void {
-    this.inFar.delete(bucket)
-    this.loaded.add(bucket)
-    this.lists.visit(this.clock, bucket, (item) => this.addNear(item))
   }
 }

@@ -7,6 +7,7 @@ import { changelogTopic, type SubTopology, type Topology, writersOf } from '../.
 import { markerHeaders } from '../../src/task/event-time.ts'
 import { inOrder, type StoreChange, type StoredValue } from '../../src/task/store.ts'
 import type { OutputRecord, TaskCommit } from '../../src/task/task-options.ts'
+import { scanInMemory } from '../../src/task/key-scan.ts'
 import { Task } from '../../src/task/task.ts'
 import type { TopicLimits } from '../../src/task/topic-limits.ts'
 import type { Random } from './random.ts'
@@ -286,7 +287,7 @@ export class World {
     running.before = { offsets: running.committedOffsets, times: running.times }
     running.committedOffsets = { ...running.offsets }
     running.times = JSON.parse(JSON.stringify(times)) as TaskCommit['times']
-    const old = inOrder(running.subTopology.stores, changes).map((group) =>
+    const old = inOrder(changes).map((group) =>
       group.map(({ store, key }) => ({
         store,
         key: latin1(key),
@@ -337,7 +338,7 @@ export class World {
       partition,
       host: {
         read: (store, key) => database.get(store)?.get(latin1(key)),
-        timerKeys: (store) => Array.from(database.get(store)?.keys() ?? [], (key) => Buffer.from(key, 'latin1')),
+        keys: (store, range) => scanInMemory(database.get(store)?.keys() ?? [], range),
         global: (name) => {
           throw new Error(`there is no global table ${name}`)
         },
@@ -351,7 +352,7 @@ export class World {
       commitMs: COMMIT_MS,
       mayRepeat,
       gracePeriods: this.gracePeriods,
-      cachedEntries: 10_000,
+      cacheBytes: 1 << 20,
       writers: Object.fromEntries(
         subTopology.sources.map(({ topic }) => [
           topic,

@@ -43,7 +43,7 @@ async function fill(state: State, from: number, to: number): Promise<void> {
 
 /** The content of a state, briefly. */
 async function contentOf(state: State): Promise<unknown> {
-  const keys = await state.keys('values')
+  const keys = await state.keys('values', { limit: Infinity })
   const last = keys.at(-1)
   return [keys.length, state.changes, last && state.get('values', last)?.timestamp]
 }

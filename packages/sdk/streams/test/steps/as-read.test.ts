@@ -53,7 +53,7 @@ function results(step: (orders: Orders) => Stream<string, unknown> | Table<strin
     partitions: 1,
     now: 0,
     idleMs: app.idleMs,
-    cachedEntries: 0,
+    cacheBytes: 0,
     failed: (error) => {
       throw error
     },

@@ -143,7 +143,7 @@ it('a task with a backlog of old records sleeps when it has processed them', () 
   const subTopology = counting().topology().parts[0] as SubTopology
   const host: TaskHost = {
     read: () => undefined,
-    timerKeys: () => [],
+    keys: () => [],
     global: () => {
       throw new Error('there is no global table')
     },
@@ -159,7 +159,7 @@ it('a task with a backlog of old records sleeps when it has processed them', () 
     host,
     now: START,
     idleMs: 30_000,
-    cachedEntries: 100,
+    cacheBytes: 1 << 20,
     writers: {},
   })
   for (let index = 0; index < 1000; index++) {

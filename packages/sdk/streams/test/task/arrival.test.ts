@@ -16,14 +16,14 @@ function taskOf(subTopology: SubTopology | undefined, send: (record: OutputRecor
   if (subTopology === undefined) throw new Error('the topology lacks a part')
   const host: TaskHost = {
     read: () => undefined,
-    timerKeys: () => [],
+    keys: () => [],
     global: () => expect.unreachable(),
     send,
     failed: (error) => {
       throw error
     },
   }
-  const options = { application: 'counting', partition: 0, idleMs: 10_000, cachedEntries: 1000, commitMs: COMMIT_MS }
+  const options = { application: 'counting', partition: 0, idleMs: 10_000, cacheBytes: 1 << 20, commitMs: COMMIT_MS }
   return new Task({ ...options, subTopology, host, now: START, writers: { [TOPIC]: ['0_0'] } })
 }
 

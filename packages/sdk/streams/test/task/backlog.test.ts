@@ -7,6 +7,8 @@ import { MarkerWriter } from '../../src/run/markers.ts'
 import { type Marker, markerHeaders } from '../../src/task/event-time.ts'
 import type { StoreChange } from '../../src/task/store.ts'
 import type { TaskOptions } from '../../src/task/task-options.ts'
+import { scanInMemory } from '../../src/task/key-scan.ts'
+import { latin1 } from '../../src/task/keys.ts'
 import { Task } from '../../src/task/task.ts'
 import { NO_LIMITS } from '../../src/task/topic-limits.ts'
 import { START } from '../steps/events.ts'
@@ -28,14 +30,18 @@ function start(
     partition: 0,
     host: {
       read: (store, key) => stored.find((one) => one.store === store && Buffer.compare(one.key, key) === 0),
-      timerKeys: (store) => stored.filter((one) => one.store === store).map(({ key }) => key),
+      keys: (store, range) =>
+        scanInMemory(
+          stored.filter((one) => one.store === store).map(({ key }) => latin1(key)),
+          range,
+        ),
       global: () => expect.unreachable(),
       send: ({ value }) => void out.push(JSON.parse(Buffer.from(value ?? []).toString())),
       failed: (error) => expect.unreachable(error.message),
     },
     now: NOW,
     idleMs: 10_000,
-    cachedEntries: 100,
+    cacheBytes: 1 << 20,
     writers: {},
     ...options,
   })

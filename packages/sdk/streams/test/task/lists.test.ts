@@ -1,10 +1,9 @@
 import { json, text } from '@millrace/client'
-import { array, assert, integer, nat, property, record, sample, string } from 'fast-check'
+import { assert, integer, nat, property, record, string } from 'fast-check'
 import { expect, it } from 'vitest'
 import { partKeys, plainKeys, windowKeys } from '../../src/task/keys.ts'
 import { Lists, listStore } from '../../src/task/lists.ts'
 import { TaskStore } from '../../src/task/store.ts'
-import { TimerQueue, timerStore } from '../../src/task/timers.ts'
 
 const NONE = { read: () => undefined, capacity: 1000 }
 const CONTEXT = { topic: 'any', part: 'key' } as const
@@ -49,34 +48,4 @@ it('numbers, texts and objects are different keys', () => {
   const codec = plainKeys(json())
   const keys = [1, '1', '"1"', '\u0000"1"', '\u0001a', { a: 1 }, '{"a":1}', [1], null]
   expect(new Set(keys.map((key) => codec.id(key))).size).toBe(keys.length)
-})
-
-it('timers fire in the order of their times, each once, with many more than are in memory', () => {
-  const store = new TaskStore(timerStore('timers', text), 'topic', NONE)
-  const fired: number[] = []
-  const queue = new TimerQueue('event', { store: store as never, buckets: [], onTimer: (time) => fired.push(time) })
-  const times = sample(integer({ min: -50_000, max: 50_000 }), { numRuns: 2000, seed: 1 })
-  for (const [index, time] of times.entries()) queue.set(time, `${index}`)
-  for (let now = -50_000; now <= 50_000; now += 777) queue.fire(now)
-  queue.fire(60_000)
-  expect(fired).toEqual(times.toSorted((a, b) => a - b))
-  expect(queue.next).toBe(Infinity)
-})
-
-it('timers of equal times fire in the order in which they were set', () => {
-  assert(
-    property(array(nat(10)), (times) => {
-      const fired: unknown[] = []
-      const store = new TaskStore(timerStore('timers', json()), 'topic', NONE)
-      const timers = new TimerQueue('event', {
-        store: store as never,
-        onTimer: (_, key) => void fired.push(key),
-        buckets: [],
-      })
-      for (const [index, time] of times.entries()) timers.set(time, index)
-      timers.fire(10)
-      const sorted = Array.from(times.entries()).sort(([a, x], [b, y]) => x - y || a - b)
-      expect(fired).toEqual(sorted.map(([index]) => index))
-    }),
-  )
 })

@@ -4,6 +4,7 @@ import { type App, count, type Duration, type Stream, streams, sum } from '@mill
 import { describe, expect, it } from 'vitest'
 import type { StoredValue } from '../../src/task/store.ts'
 import type { GracePeriodHistory, OutputRecord, TaskCommit } from '../../src/task/task-options.ts'
+import { scanInMemory } from '../../src/task/key-scan.ts'
 import { Task } from '../../src/task/task.ts'
 
 /** The worker's side of a task: what the database has, and what was sent. */
@@ -35,17 +36,20 @@ class Worker {
       partition: 0,
       now: 0,
       idleMs: 10_000,
-      cachedEntries: 2,
+      cacheBytes: 400,
       writers: {},
       gracePeriods,
       mayRepeat: this.mayRepeat,
       times: this.times,
       host: {
         read: (store, key) => this.database.get(`${store} ${Buffer.from(key).toString('latin1')}`),
-        timerKeys: (store) =>
-          [...this.database.keys()]
-            .filter((key) => key.startsWith(`${store} `))
-            .map((key) => Buffer.from(key.slice(store.length + 1), 'latin1')),
+        keys: (store, range) => {
+          const own = [...this.database.keys()].filter((key) => key.startsWith(`${store} `))
+          return scanInMemory(
+            own.map((key) => key.slice(store.length + 1)),
+            range,
+          )
+        },
         global: () => expect.unreachable(),
         mustPause: () => --this.timersAtOnce <= 0,
         send: (record) => this.sent.push(record),

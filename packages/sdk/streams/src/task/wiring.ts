@@ -1,0 +1,50 @@
+// Connects the nodes of a task: rows flow through their receivers, and time through their watermarks.
+import type { Input, Receive } from '../graph/node.ts'
+import { hasTtl, inputsOf, type SubTopology, upstreamOfLookups } from '../graph/topology.ts'
+import type { Row } from '../row.ts'
+import { type ChannelTimes, restoredTime, StepWatermark, type Watermark } from './event-time.ts'
+import type { Source } from './source.ts'
+import type { TaskOptions } from './task-options.ts'
+
+export type Receivers = ReadonlyMap<string, Receive>
+
+/** The suffix of a step's name among the committed watermarks of a source. */
+export const STEP_SUFFIX = ' @'
+
+export function stepWatermarks(
+  sources: readonly Source[],
+  { subTopology, times = {}, now }: TaskOptions,
+): Map<string, StepWatermark> {
+  const partitions = new Map<string, Watermark>(sources.map(({ node, watermark }) => [node.name, watermark]))
+  const stored = Object.assign({}, ...Object.values(times)) as ChannelTimes
+  const steps = new Map<string, StepWatermark>()
+  // The clock must not expire a value that the backlog of another input still has to look up, or emit a result that looks up a value in that backlog.
+  const lookingUp = upstreamOfLookups(subTopology)
+  const backlogTime = (): number => Math.min(...sources.map((source) => source.backlogTime))
+  for (const node of subTopology.nodes) {
+    if (node.kind === 'source') continue
+    const { lateMs = 0, delayMs = 0 } = node.kind === 'step' ? node : {}
+    const inputs = node.inputs.flatMap((input) => partitions.get(input.node) ?? steps.get(input.node) ?? [])
+    const reached = restoredTime(stored[node.name + STEP_SUFFIX]?.[0], now)
+    const clockLimit = hasTtl(node) || lookingUp.has(node.name) ? backlogTime : undefined
+    steps.set(node.name, new StepWatermark(inputs, { lateMs, delayMs, clockLimit }, reached))
+  }
+  return steps
+}
+
+/** The function that emits a row to all nodes downstream of an output. */
+export function forwarder({ nodes }: SubTopology, from: Input, receivers: Receivers): (row: Row) => void {
+  const targets = nodes.flatMap((target) =>
+    inputsOf(target).flatMap(({ node, output }, input) =>
+      node === from.node && output === from.output ? [{ receive: receivers.get(target.name) as Receive, input }] : [],
+    ),
+  )
+  const [first] = targets
+  if (first === undefined) return () => {}
+  if (targets.length === 1) return (row) => first.receive(row, first.input)
+  const last = targets.length - 1
+  return (row) => {
+    // A function may mutate its value, which the other steps share.
+    for (const [at, { receive, input }] of targets.entries()) receive(at < last ? row.copy() : row, input)
+  }
+}
