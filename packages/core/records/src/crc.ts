@@ -15,22 +15,25 @@ let checksum: Checksum = (bytes, before) => {
 
 const POLYNOMIAL = 0x82f63b78
 const BITS = 8
+/** For so few bytes, the call to native code costs more than it saves. */
+const SHORT_BYTES = 192
 let table: Uint32Array | null = null
 
 /** The same in JavaScript, which takes several times as long. */
-export function portableCrc32c(bytes: Uint8Array, before = 0): number {
+export function portableCrc32c(bytes: Uint8Array, before = 0, from = 0, to: number = bytes.length): number {
   table ??= Uint32Array.from({ length: 2 ** BITS }, (_, byte) => {
     let rest = byte
     for (let bit = 0; bit < BITS; bit++) rest = (rest >>> 1) ^ (rest & 1 ? POLYNOMIAL : 0)
     return rest
   })
   let crc = ~before
-  for (const byte of bytes) crc = (crc >>> BITS) ^ (table[(crc ^ byte) & 0xff] as number)
+  for (let at = from; at < to; at++) crc = (crc >>> BITS) ^ (table[(crc ^ (bytes[at] as number)) & 0xff] as number)
   return ~crc >>> 0
 }
 
 /** CRC-32C (Castagnoli) of `bytes[from, to)`, without copying. */
 export function crc32c(bytes: Uint8Array, from = 0, to: number = bytes.length): number {
+  if (to - from <= SHORT_BYTES) return portableCrc32c(bytes, 0, from, Math.min(to, bytes.length))
   return checksum(from === 0 && to === bytes.length ? bytes : bytes.subarray(from, to))
 }
 

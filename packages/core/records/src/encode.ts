@@ -124,9 +124,17 @@ function writeRecord(into: Uint8Array, at: number, record: NewRecord, deltas: De
   const headers = record.headers ?? []
   at = writeVarint(into, at, headers.length)
   for (const { key, value } of headers) {
-    at = writeNullable(into, at, typeof key === 'string' ? text.encode(key) : key)
+    at = typeof key === 'string' ? writeText(into, at, key) : writeNullable(into, at, key)
     at = writeNullable(into, at, value)
   }
+  return at
+}
+
+/** ASCII needs no encoder, which would allocate a buffer outside the heap. */
+function writeText(into: Uint8Array, at: number, value: string): number {
+  if (utf8Bytes(value) !== value.length) return writeNullable(into, at, text.encode(value))
+  at = writeVarint(into, at, value.length)
+  for (let i = 0; i < value.length; i++) into[at++] = value.charCodeAt(i)
   return at
 }
 

@@ -32,7 +32,7 @@ export function encodeWithHeaders(record: GroupRecord): CoordinatorRecord {
   if (record.name !== 'offsetCommit' || record.value === null) return encodeGroupRecord(record)
   const { topicId, unreadMs } = record.value
   const headers: CoordinatorHeader[] = []
-  if (topicId !== ZERO_UUID) headers.push(header(TOPIC_ID, topicId))
+  if (topicId !== ZERO_UUID) headers.push(topicIdHeader(topicId))
   if (unreadMs !== undefined) headers.push(header(UNREAD_MS, String(unreadMs)))
   const { key, value } = encodeGroupRecord({ ...record, value: { ...record.value, topicId: ZERO_UUID } })
   return { key, value, headers }
@@ -79,6 +79,13 @@ function applyGroupHeaders(
 
 function header(key: string, text: string): CoordinatorHeader {
   return { key, value: encoder.encode(text) }
+}
+
+/** Every committed offset has this header. An ID is ASCII, and the encoder would allocate a buffer outside the heap. */
+function topicIdHeader(topicId: string): CoordinatorHeader {
+  const value = new Uint8Array(topicId.length)
+  for (let at = 0; at < value.length; at++) value[at] = topicId.charCodeAt(at)
+  return { key: TOPIC_ID, value }
 }
 
 function headerValues(headers: readonly CoordinatorHeader[], name: string): string[] {
