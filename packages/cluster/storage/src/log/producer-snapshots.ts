@@ -10,6 +10,12 @@ import { SnapshotWrite } from './snapshot-write.ts'
 import { StateRestore } from './state-restore.ts'
 import type { LogSync } from './sync.ts'
 
+/**
+ * A log whose large appends fill an interval within this time takes one snapshot for this many intervals, because
+ * creating and removing the files costs it several percent. A disk can have only a few such logs at a time.
+ */
+const BULK = { intervalUs: 1_000_000, intervals: 4 }
+
 /** A log whose changes must be reported to its observer. It has none until its recovery is complete. */
 export type ObservedLog = LogState & { readonly snapshots: ProducerSnapshots | null }
 
@@ -40,6 +46,7 @@ export class ProducerSnapshots {
   private isDue = false
   /** The last recovery point that was seen, and the one before. A checkpoint may still be writing the last one. */
   private recoveryPoints = { last: 0, written: 0 }
+  private intervalBeganUs = -Infinity
   private isPruning = false
   /** Null unless the log is or was tiered. */
   private earlier: EarlierProducers | null
@@ -108,7 +115,12 @@ export class ProducerSnapshots {
   maybeSnapshot(bytes: number): void {
     const { active, endOffset } = this.log
     const interval = LIMITS.producerSnapshotIntervalBytes
-    if (this.isDue || (active.size >= interval && active.size % interval < bytes)) this.take(endOffset)
+    if (this.isDue) return this.take(endOffset)
+    if (active.size < interval || active.size % interval >= bytes) return
+    const nowUs = this.log.deps.world.clock.monotonicUs()
+    const isBulk = bytes >= LIMITS.largeAppendBytes && nowUs - this.intervalBeganUs < BULK.intervalUs
+    this.intervalBeganUs = nowUs
+    if (!isBulk || active.size % (interval * BULK.intervals) < bytes) this.take(endOffset)
   }
 
   /** Call this after a truncation. Throws `IoError`. */

@@ -85,7 +85,7 @@ export const LIMIT_TABLE = {
   settledLogsPerTurn: limit(1000, 1),
 
   // Storage: the state of producers.
-  /** A log takes a snapshot after this many bytes, so a start or a truncation reads no more to restore its producers. */
+  /** A log usually takes a snapshot after this many bytes, which a start or a truncation reads to restore its producers. */
   producerSnapshotIntervalBytes: limit(3 * MIB, 256),
   /** A state up to this size is always written whole. Of a larger one most snapshots have only the changes. */
   wholeProducerStateBytes: limit(32 * KIB, 0),
