@@ -41,13 +41,14 @@ export interface IoRequest {
 
 interface ClassQueue<Request> {
   readonly threads: number
-  readonly waiting: Set<Request>
+  readonly waiting: Request[]
   weight: number
   calls: number
   bytes: number
 }
 
-interface RunningCall {
+interface RunningCall<Request> {
+  readonly request: Request
   readonly beganUs: number
   readonly bytes: number
 }
@@ -62,11 +63,12 @@ export class IoQueues<Request extends IoRequest> {
   readonly window = new IoWindow()
   readonly #list = IO_CLASSES.map((name): ClassQueue<Request> => ({
     ...CLASSES[name],
-    waiting: new Set(),
+    waiting: [],
     calls: 0,
     bytes: 0,
   }))
-  readonly #running = new Map<Request, RunningCall>()
+  /** The oldest call comes first. */
+  readonly #running: RunningCall<Request>[] = []
   #bytes = 0
   /** The most bytes in flight since the last commit began. A call that begins just after it may still overtake it. */
   #commitLoadBytes = 0
@@ -84,6 +86,7 @@ export class IoQueues<Request extends IoRequest> {
 
   /** Returns how many of these bytes a class may have in flight. The window may grow if that is not all. */
   fit(ioClass: IoClass, bytes: number): number {
+    if (bytes < this.window.minBytes / 8) return bytes
     const share = this.#share(this.#queue(ioClass))
     if (bytes > share) this.window.markLimiting()
     return Math.min(bytes, share)
@@ -96,25 +99,27 @@ export class IoQueues<Request extends IoRequest> {
 
   /** How long the oldest running call of a class has taken so far; 0 if there is none. */
   ageUs(ioClass: IoClass, nowUs: number): number {
-    for (const [request, { beganUs }] of this.#running) if (request.ioClass === ioClass) return nowUs - beganUs
+    for (const { request, beganUs } of this.#running) if (request.ioClass === ioClass) return nowUs - beganUs
     return 0
   }
 
   add(request: Request): void {
-    this.#queue(request.ioClass).waiting.add(request)
+    this.#queue(request.ioClass).waiting.push(request)
   }
 
   /** Removes a request that has not begun. */
   cancel(request: Request): void {
-    this.#queue(request.ioClass).waiting.delete(request)
+    const { waiting } = this.#queue(request.ioClass)
+    const at = waiting.indexOf(request)
+    if (at >= 0) waiting.splice(at, 1)
   }
 
   /** Returns a request that begins now, or null if all must wait. */
   next(nowUs: number): Request | null {
     for (const queue of this.#list) {
-      if (queue.waiting.size === 0) continue
+      if (queue.waiting.length === 0) continue
       if (queue.calls > 0 && (queue.calls === queue.threads || this.#sharedThreads === 0)) continue
-      const request = queue.waiting.values().next().value as Request
+      const request = queue.waiting[0] as Request
       // A disk also limits its operations per second, so a small call costs more than its bytes.
       const bytes = queue.weight === 0 ? 0 : Math.ceil(Math.max(request.bytes(), this.window.minBytes / 16))
       // Half of the call must fit, because the share may have shrunk since the running ones began.
@@ -122,11 +127,11 @@ export class IoQueues<Request extends IoRequest> {
         this.window.markLimiting()
         continue
       }
-      queue.waiting.delete(request)
+      queue.waiting.shift()
       if (queue.calls++ > 0) this.#sharedThreads--
       queue.bytes += bytes
       this.#bytes += bytes
-      this.#running.set(request, { beganUs: nowUs, bytes })
+      this.#running.push({ request, beganUs: nowUs, bytes })
       this.#commitLoadBytes = Math.max(this.#bytes, request.ioClass === 'commit' ? 0 : this.#commitLoadBytes)
       return request
     }
@@ -134,9 +139,10 @@ export class IoQueues<Request extends IoRequest> {
   }
 
   end(request: Request, nowUs: number): void {
-    const call = this.#running.get(request)
+    const at = this.#running.findIndex((running) => running.request === request)
+    const call = this.#running[at]
     assert(call !== undefined, 'a call ends that has not begun')
-    this.#running.delete(request)
+    this.#running.splice(at, 1)
     const queue = this.#queue(request.ioClass)
     if (--queue.calls > 0) this.#sharedThreads++
     queue.bytes -= call.bytes
@@ -150,9 +156,9 @@ export class IoQueues<Request extends IoRequest> {
     const { window } = this
     let commitAgeUs = 0
     let callAgeUs = 0
-    for (const [{ ioClass }, { beganUs, bytes }] of this.#running) {
+    for (const { request, beganUs, bytes } of this.#running) {
       if (bytes > 0) callAgeUs = Math.max(callAgeUs, nowUs - beganUs)
-      if (ioClass === 'commit' && window.isLoaded(this.#commitLoadBytes)) commitAgeUs = nowUs - beganUs
+      if (request.ioClass === 'commit' && window.isLoaded(this.#commitLoadBytes)) commitAgeUs = nowUs - beganUs
     }
     window.adapt(nowUs, { commitAgeUs, callAgeUs })
     // The steps become rare while the disk hangs.
@@ -167,7 +173,7 @@ export class IoQueues<Request extends IoRequest> {
   #share(own: ClassQueue<Request>): number {
     if (own.weight === 0) return Infinity
     let weights = 0
-    for (const queue of this.#list) if (queue === own || queue.calls + queue.waiting.size > 0) weights += queue.weight
+    for (const queue of this.#list) if (queue === own || queue.calls + queue.waiting.length > 0) weights += queue.weight
     const { bytes, minBytes } = this.window
     return Math.floor(Math.max((bytes * own.weight) / weights, bytes - (this.#bytes - own.bytes), minBytes / 8))
   }

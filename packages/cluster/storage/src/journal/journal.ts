@@ -281,10 +281,13 @@ export class Journal {
 
   /** A log that cannot sync its appends now stays in the set, and tries again before the next group. */
   private startSyncs(): void {
-    for (const log of this.large) if (!this.queue.isLarge(log) || this.startSync(log)) this.large.delete(log)
+    if (this.large.size === 0) return
+    // Syncs that begin together share one group, unless other appends cause an earlier one.
+    const round = { running: 0 }
+    for (const log of this.large) if (!this.queue.isLarge(log) || this.startSync(log, round)) this.large.delete(log)
   }
 
-  private startSync(log: JournaledLog): boolean {
+  private startSync(log: JournaledLog, round: { running: number }): boolean {
     // The sync may not cover entries that are added later.
     const until = this.queue.added
     const hasBegun = log.sync.appends.run(this.bytesOf(log), (isSynced) => {
@@ -292,11 +295,13 @@ export class Journal {
       this.queue.release(log)
       const skipped = isSynced ? this.dropBatches(log, until) : 0
       this.large.add(log)
-      this.write()
+      if (--round.running === 0) this.write()
       this.checkpoints.skipped(skipped)
     })
-    if (hasBegun) this.queue.hold(log)
-    return hasBegun
+    if (!hasBegun) return false
+    round.running++
+    this.queue.hold(log)
+    return true
   }
 
   /** Removes the batches from the log's entries up to `until`, because its segment has them. Returns their bytes. */

@@ -14,8 +14,8 @@ export const IO_BUGS: readonly PlantedBug[] = [
     ['busy-disks', 'replay, compaction; 6 partitions'],
     bug('compaction waits until no consumer reads', [
       'cluster/storage/src/disk/io-queues.ts',
-      'if (queue.waiting.size === 0) continue',
-      "if (queue.waiting.size === 0 || (queue === this.#queue('compaction') && this.#queue('read').calls > 0)) continue",
+      'if (queue.waiting.length === 0) continue',
+      "if (queue.waiting.length === 0 || (queue === this.#queue('compaction') && this.#queue('read').calls > 0)) continue",
     ]),
   ),
 ]
