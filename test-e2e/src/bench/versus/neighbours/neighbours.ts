@@ -1,8 +1,10 @@
 // The workloads that run beside the small producer.
 import { once } from 'node:events'
+import { readdirSync } from 'node:fs'
 import type { IncomingMessage } from 'node:http'
 import { get } from 'node:https'
 import { connect as connectTcp, type Socket } from 'node:net'
+import { constants, getPriority, setPriority } from 'node:os'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, createSecureContext } from 'node:tls'
@@ -135,7 +137,14 @@ async function handshakes({ site, cleanup }: Round): Prepared {
         .on('error', reject)
         .on('close', () => reject(new Error('a TLS client got no response')))
     })
+  // The clients need as much CPU time as the node. On machines of their own they would not displace it.
+  cleanup.adopt(getPriority(), setProcessPriority)
+  setProcessPriority(constants.priority.PRIORITY_LOW)
   return async () => (await Promise.all(sockets.map(greet))).length
+}
+
+function setProcessPriority(priority: number): void {
+  for (const thread of readdirSync('/proc/self/task')) setPriority(Number(thread), priority)
 }
 
 interface MessagesPage {
