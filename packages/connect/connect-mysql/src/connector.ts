@@ -12,7 +12,7 @@ import { MySqlVerifier } from './verify/verifier.ts'
 /** Captures changes from MySQL tables into topics. It accepts the class name, settings and offsets of Debezium's connector. */
 export const mysql = connector('mysql', ['MySqlConnector', 'io.debezium.connector.mysql.MySqlConnector'])
 
-/** The same for MariaDB. */
+/** Captures changes from MariaDB tables into topics, in Debezium's format. */
 export const mariadb = connector('mariadb', ['MariaDbConnector', 'io.debezium.connector.mariadb.MariaDbConnector'])
 
 function connector(name: ConnectorName, aliases: readonly string[]): SourceConnector<typeof CONFIG> {

@@ -4,17 +4,20 @@ export type ConfigType = 'BOOLEAN' | 'STRING' | 'INT' | 'SHORT' | 'LONG' | 'DOUB
 /** The definition of a configuration key. */
 export interface ConfigKey {
   readonly type: ConfigType
-  /** Missing: the key is required. Null: the key is optional and has no default. */
+  /** The value if the user gives none. Without it the key is required, and with null it is optional. */
   readonly default?: string | number | boolean | readonly string[] | null
   readonly doc: string
   /** The allowed values. They are case-insensitive; the task gets the value as it is written here. */
   readonly oneOf?: readonly string[]
+  /** The lowest number that passes validation. Default: no limit. */
   readonly min?: number
+  /** The highest number that passes validation. Default: no limit. */
   readonly max?: number
   /** @deprecated Use `min`. */
   readonly least?: number
   /** @deprecated Use `max`. */
   readonly most?: number
+  /** How prominently consoles show the key. It has no effect on the connector. */
   readonly importance?: 'HIGH' | 'MEDIUM' | 'LOW'
   /** The heading under which consoles show the key. */
   readonly group?: string

@@ -63,6 +63,7 @@ export interface SourceConnector<Keys extends ConfigKeys = ConfigKeys> extends C
   checkPosition?(position: SourcePosition): void
   /** Lets `millrace connector verify` compare the tables with their topics. `offset` and `offsets` of the context follow the running tasks. */
   verifier?(context: SourceContext<ConfigOf<Keys>>): Promise<SourceVerifier>
+  /** Returns a new task, each time that one starts or restarts. Open connections in its `start`, not here. */
   createTask(): SourceTask<ConfigOf<Keys>>
 }
 
@@ -71,6 +72,7 @@ export interface SinkConnector<Keys extends ConfigKeys = ConfigKeys> extends Con
   readonly kind: 'sink'
   /** Lets `millrace connector verify` compare the topics with their tables. */
   verifier?(context: TaskContext<ConfigOf<Keys>>): Promise<SinkVerifier>
+  /** Returns a new task, each time that one starts or restarts. Open connections in its `start`, not here. */
   createTask(): SinkTask<ConfigOf<Keys>>
 }
 
@@ -118,6 +120,7 @@ export interface SourceContext<Config> extends TaskContext<Config> {
  * starts a new one after a backoff, from the last committed offsets.
  */
 export interface SourceTask<Config> {
+  /** Called once before the first `poll`. Connect to the source here, and ask `context.offset` where to resume. */
   start?(context: SourceContext<Config>): Promise<void> | void
   /**
    * Returns the next records in order, and waits while there are none. A {@link SourcePosition} among them moves the offset without a record, and a
@@ -146,13 +149,15 @@ export interface PartitionOrigin {
 }
 
 export interface SinkContext<Config> extends TaskContext<Config> {
-  /** Pauses the delivery of records from these partitions, or resumes it. */
+  /** Pauses the delivery of records from these partitions until `resume`. */
   pause(partitions: readonly TopicPartition[]): void
+  /** Resumes the delivery of records from paused partitions. */
   resume(partitions: readonly TopicPartition[]): void
   /** Continues reading from another offset. */
   seek(position: SinkOffset): void
   /** Reports a record that cannot be stored. Depending on the settings it goes to the dead letter queue, is skipped, or fails the task: then this rejects. */
   reject(record: SinkRecord, error: Error, mode?: FailureMode | null): Promise<void>
+  /** The current ID and partition count of a topic. A new ID means that the topic was deleted and recreated. */
   topic(name: string): Promise<TopicDescription>
   /**
    * Null if the partition is no copy, or the end of the copied records is unknown. Call it only after finding another topic ID in the target system:
@@ -188,6 +193,7 @@ export interface SinkClosing {
  * error fails the task: the worker stops it and starts a new one after a backoff, from the last committed offsets.
  */
 export interface SinkTask<Config> {
+  /** Called once before the other methods, with the task's settings. Connect to the target system here. */
   start?(context: SinkContext<Config>): Promise<void> | void
   /** These partitions were assigned to the task, in addition to those that it had. */
   open?(partitions: readonly TopicPartition[]): Promise<void> | void

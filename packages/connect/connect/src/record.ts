@@ -41,6 +41,7 @@ export interface SourcePosition {
 export interface SourceRemoval {
   readonly sourcePartition: SourceMap
   readonly sourceOffset: null
+  /** Marks the end of a transaction of the source, as in a {@link SourcePosition}. */
   readonly endsTransaction?: boolean
 }
 
@@ -50,12 +51,14 @@ export const COPIED_FROM = '__connect.copied.from'
 /** A record that a source connector has read. After a restart the connector gets the last offset of each source partition whose records are in the topic. */
 export interface SourceRecord extends SourcePosition {
   readonly topic: string
-  /** Chosen by the key if it is missing. */
+  /** The partition of the topic to write to. Default: the key decides. */
   readonly partition?: number
+  /** The key of the record, which the key converter serializes. Default: none. */
   readonly key?: Data
   readonly value: Data
+  /** The headers of the record, which the header converter serializes. Default: none. */
   readonly headers?: readonly Header[]
-  /** In milliseconds since 1970; the time of the write if it is missing. */
+  /** The time of the record, in milliseconds since 1970. Default: the time of the write. */
   readonly timestamp?: number
   /** Where sinks may have stored the record. It is written as the header {@link COPIED_FROM}, by which a sink skips records from its own location. */
   readonly copiedFrom?: string

@@ -32,15 +32,19 @@ export interface Schema {
   readonly optional?: boolean
   /** The name of a struct, or of a logical type. */
   readonly name?: string
+  /** The version of a named schema. A higher number is a newer version. */
   readonly version?: number
+  /** A description of the value, for readers of the schema. */
   readonly doc?: string
+  /** The value that stands in for a missing one. */
   readonly default?: unknown
+  /** Further properties of the type, such as the `scale` of a decimal. */
   readonly parameters?: Readonly<Record<string, string>>
-  /** Of a struct, in order. */
+  /** The fields of a struct, in order. */
   readonly fields?: readonly Field[]
-  /** Of a map. */
+  /** The schema of the keys of a map. */
   readonly keys?: Schema
-  /** Of an array or a map. */
+  /** The schema of the elements of an array, or of the values of a map. */
   readonly values?: Schema
 }
 
@@ -62,15 +66,16 @@ export interface NullOptions {
   readonly nullIsDefault: boolean
 }
 
-/** Logical types of Kafka Connect. The scale of a decimal is the parameter `scale`. */
+/** The schema name of a decimal. The parameter `scale` is the number of digits after the point. */
 export const DECIMAL = 'org.apache.kafka.connect.data.Decimal'
-/** Days since 1970, as `int32`. */
+/** The schema name of a date. Its values are days since 1970, as `int32`. */
 export const DATE = 'org.apache.kafka.connect.data.Date'
-/** Milliseconds since midnight, as `int32`. */
+/** The schema name of a time of day. Its values are milliseconds since midnight, as `int32`. */
 export const TIME = 'org.apache.kafka.connect.data.Time'
-/** Milliseconds since 1970, as `int64`. */
+/** The schema name of a point in time. Its values are milliseconds since 1970, as `int64`. */
 export const TIMESTAMP = 'org.apache.kafka.connect.data.Timestamp'
 
-/** Required and optional strings. */
+/** The schema of a string that is never null. */
 export const STRING: Schema = Object.freeze({ type: 'string' })
+/** The schema of a string that may be null. */
 export const OPTIONAL_STRING: Schema = Object.freeze({ type: 'string', optional: true })

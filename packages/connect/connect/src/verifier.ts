@@ -5,6 +5,7 @@ export type Wait = () => Promise<string | null>
 
 /** What a source provides for `millrace connector verify`. It has its own connection, and may run in another worker than the task. */
 export interface SourceVerifier {
+  /** The tables that the connector captures. */
   tables(): Promise<readonly SourceTable[]>
   /** Waits until queries see all changes that are in the log of the database now. */
   visibility(): Promise<Wait>
@@ -16,6 +17,7 @@ export interface SourceVerifier {
   readonly placeholder?: string
   /** Normalizes a JSON value whose text differs between the log and queries. */
   readonly comparedJson?: (text: string) => string
+  /** Releases the verifier's connections when the comparison ends. */
   close(): Promise<void>
 }
 
@@ -51,6 +53,7 @@ export interface OpenSourceTable {
 export interface KeyWatch {
   /** Requests delete events for those keys that have not changed. */
   remove(keys: readonly Data[]): Promise<void>
+  /** Signals the task to stop tracking the keys. */
   end(): Promise<void>
 }
 
@@ -92,6 +95,7 @@ export interface SinkVerifier {
   rows(table: string): AsyncIterable<readonly KeyedRow[]>
   /** Why a table may legitimately differ from what the records so far have built; null if it may not. */
   doubtOf?(table: string): string | null
+  /** Releases the verifier's connections when the comparison ends. */
   close(): Promise<void>
 }
 

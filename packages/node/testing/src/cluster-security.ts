@@ -28,7 +28,10 @@ export interface TestLogin {
 }
 
 /** An application of a test. Its user gets a new name by default. */
-export type TestApplication = Omit<Application, 'user'> & { readonly user?: string }
+export type TestApplication = Omit<Application, 'user'> & {
+  /** The user who gets the ACLs. Default: a new one with a name such as `producer-1`. */
+  readonly user?: string
+}
 
 type Mechanism = 'PLAIN' | 'SCRAM-SHA-512' | 'AWS_MSK_IAM'
 type Properties = Readonly<Record<string, string>>

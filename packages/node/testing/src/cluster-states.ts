@@ -13,7 +13,7 @@ import type { ClusterImage, PartitionImage } from '@millrace/metadata'
 
 /** How long to wait for a state. */
 export interface WaitOptions {
-  /** Default: `timeoutMs` of the cluster. */
+  /** After how many milliseconds the call rejects and says what is missing. Default: `timeoutMs` of the cluster. */
   readonly timeoutMs?: number
 }
 
@@ -21,9 +21,9 @@ export interface WaitOptions {
 export interface ReadOptions<K, V> extends WaitOptions {
   /** Wait for at least this many records. Default 0: read the existing records. */
   readonly count?: number
-  /** Default: text. */
+  /** The format that decodes the keys. Default `text`. */
   readonly key?: Format<K>
-  /** Default: text. For JSON: `json<Order>()`. */
+  /** The format that decodes the values, such as `json<Order>()`. Default `text`. */
   readonly value?: Format<V>
 }
 

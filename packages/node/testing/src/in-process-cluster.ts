@@ -37,7 +37,16 @@ const REQUEST_TIMEOUT_MS = 1_500
 const SERVING_TIMEOUT_MS = 1_000
 const POLL_INTERVAL_MS = 5
 
-/** Starts a cluster. Resolves when every node serves clients. Declare it with `await using` to close it automatically. */
+/**
+ * Starts a cluster in this process, on free ports and with its data in memory. Resolves when every node serves clients.
+ * Declare it with `await using` to close it automatically.
+ *
+ * @example
+ * await using cluster = await createTestCluster({ nodes: 3, topics: { orders: { partitions: 3 } } })
+ * await cluster.send('orders', [{ key: 'ada', value: { total: 20 } }])
+ * cluster.kill(await cluster.leader('orders'))
+ * const [order] = await cluster.records('orders', { count: 1 })
+ */
 export async function createTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   check('createTestCluster', OPTIONS, options)
   const file =

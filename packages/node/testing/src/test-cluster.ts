@@ -9,7 +9,7 @@ import type { Duration } from './test-clock.ts'
 import type { TestRecord, TestTopic } from './test-topics.ts'
 
 export interface TestClusterOptions extends SecurityOptions {
-  /** Default 1. Every node is controller and broker. */
+  /** The number of nodes, each of which is controller and broker. Three survive the loss of one. Default 1. */
   readonly nodes?: number
   /** Topics that exist when the cluster is ready, by name, with their first records. */
   readonly topics?: Readonly<Record<string, TestTopic>>
@@ -49,9 +49,9 @@ export type End = Endpoint
 
 /** The latency injected into a node. */
 export interface Delays {
-  /** For messages of clients and other nodes. */
+  /** The milliseconds by which messages from clients and other nodes are delayed. Default 0. */
   readonly networkMs?: number
-  /** For the completion of reads and writes. */
+  /** The milliseconds by which reads and writes of the disk are delayed. Default 0. */
   readonly diskMs?: number
 }
 

@@ -3,10 +3,12 @@ import type { Client, Data, ProducerHeaders, ProducerRecord, RecordFormats } fro
 
 /** A record for a test. Null is a tombstone. Without a format, text and bytes are written as they are, and any other value as JSON. */
 export interface TestRecord<V = unknown, K = Data> {
+  /** The key, which also chooses the partition. Default: none. */
   readonly key?: K | null
   readonly value: V
+  /** The headers, as a producer takes them. Default: none. */
   readonly headers?: ProducerHeaders
-  /** Default: chosen by the key, as all clients do it; records without a key are distributed round-robin. */
+  /** The partition to write to. Default: the key decides, and records without a key are distributed round-robin. */
   readonly partition?: number
   /** Milliseconds since 1970. Default: now. */
   readonly timestamp?: number
@@ -14,12 +16,13 @@ export interface TestRecord<V = unknown, K = Data> {
 
 /** A topic that exists when the cluster is ready, with its first records. */
 export interface TestTopic<V = unknown> {
-  /** Default: `num.partitions`, which is 1. */
+  /** The number of partitions. Default: `num.partitions`, which is 1. */
   readonly partitions?: number
-  /** Default: three, or the number of nodes if there are fewer. */
+  /** The number of nodes that store each partition. Default: three, or all nodes if there are fewer. */
   readonly replicationFactor?: number
   /** Settings of the topic, with Kafka's names. */
   readonly configs?: Readonly<Record<string, string>>
+  /** The records that the topic has when the cluster is ready. Default: none. */
   readonly records?: readonly TestRecord<V>[]
 }
 

@@ -119,8 +119,13 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Creates a producer with its own connections. With `key` and `value`, such as `text` and `json<Order>()`, its records have these types; without
-   * them they are strings or bytes. Throws `MillraceError` CONFIG_INVALID for invalid options.
+   * Creates a producer with its own connections. With `key` and `value`, such as `text` and `json<Order>()`, its
+   * records have these types; without them they are strings or bytes.
+   *
+   * @throws `MillraceError` CONFIG_INVALID for invalid options.
+   * @example
+   * const producer = client.producer({ value: json<Order>(), compression: 'lz4' })
+   * const { partition, offset } = await producer.send({ topic: 'orders', key: 'ada', value: { total: 20 } })
    */
   producer<K = Data, V = Data>(options: ProducerOptions<K, V> = {}): Producer<K, V> {
     const producer: Producer<K, V> = new Producer(this.cluster, options, () => this.producers.delete(producer))
@@ -129,11 +134,23 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Creates a consumer with its own connections. It reads nothing until it is iterated. Throws `MillraceError` CONFIG_INVALID for invalid options.
+   * Creates a consumer of the given partitions, without a group. It has its own connections, and reads nothing until it
+   * is iterated.
+   *
+   * @throws `MillraceError` CONFIG_INVALID for invalid options.
+   * @example
+   * const consumer = client.consumer({ assign: [{ topic: 'orders' }], until: 'end', value: text })
+   * for await (const { offset, value } of consumer) console.log(offset, value)
    */
   consumer<K = Uint8Array, V = Uint8Array>(options: ConsumerOptions<K, V>): Consumer<K, V>
   /**
-   * Creates a consumer that shares the partitions of its topics with the other members of its group. It joins the group when it is iterated or run.
+   * Creates a consumer that shares the partitions of its topics with the other members of its group. It joins the group
+   * when it is iterated or run.
+   *
+   * @throws `MillraceError` CONFIG_INVALID for invalid options.
+   * @example
+   * const consumer = client.consumer({ group: 'billing', topics: ['orders'], value: json<Order>() })
+   * await consumer.run({ concurrency: 8 }, async ({ value }) => charge(value))
    */
   consumer<K = Uint8Array, V = Uint8Array>(options: GroupConsumerOptions<K, V>): GroupConsumer<K, V>
   consumer<K, V>(options: ConsumerOptions<K, V> | GroupConsumerOptions<K, V>): Consumer<K, V> | GroupConsumer<K, V> {
@@ -146,8 +163,13 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Creates a worker of a share group, which hands out single records to any number of workers, in no particular order. It joins the group when it is
-   * run. Throws `MillraceError` CONFIG_INVALID for invalid options.
+   * Creates a worker of a share group, which hands out single records to any number of workers, in no particular order.
+   * It joins the group when it is run.
+   *
+   * @throws `MillraceError` CONFIG_INVALID for invalid options.
+   * @example
+   * const queue = client.queue({ group: 'mailers', topics: ['emails'], value: json<Email>() })
+   * await queue.run({ concurrency: 20 }, async ({ value }) => deliver(value))
    */
   queue<K = Uint8Array, V = Uint8Array>(options: QueueOptions<K, V>): Queue<K, V> {
     const queue: Queue<K, V> = new Queue(this.cluster, options, () => this.consumers.delete(queue))
@@ -190,7 +212,7 @@ export class Client implements AsyncDisposable {
     return options.refresh === true ? cluster.topicWith(Number.POSITIVE_INFINITY, topic) : cluster.topic(topic)
   }
 
-  /** The same without a request, however old it is; null if the client has none. */
+  /** The cached metadata of a topic, however old it is, or null if the client has none. It sends no request. */
   cachedMetadata(topic: string): TopicMetadata | null {
     return this.cluster.cachedTopic(topic)
   }
@@ -255,7 +277,16 @@ const DEFAULTS = {
   metadataMaxAgeMs: 300_000,
 }
 
-/** Creates a client. It connects when the first call needs it. Throws `MillraceError` CONFIG_INVALID for invalid options. */
+/**
+ * Creates a client for a Millrace or Apache Kafka cluster. It connects when the first call needs it. One client is
+ * enough for an application; close it at the end.
+ *
+ * @throws `MillraceError` CONFIG_INVALID for invalid options.
+ * @example
+ * const client = createClient({ bootstrap: ['127.0.0.1:9092'] })
+ * await client.producer().send({ topic: 'orders', key: 'ada', value: 'first order' })
+ * await client.close()
+ */
 export function createClient(options: ClientOptions): Client {
   if (options?.createSocket === undefined) return createClientIn(PROCESS, options)
   if (!NONE.has(options.tls))

@@ -7,13 +7,19 @@ const { listOf, numberAtLeast, optional, orNull, text } = argument
 
 /** The address of the cluster, how to connect to it, and timeouts. Everything that connects to a cluster takes these options. */
 export interface ConnectionOptions {
-  /** `host:port` of one or more brokers of the cluster. */
+  /**
+   * `host:port` of one or more brokers, from which the client learns the others. Name several, so that it can start
+   * while one is down.
+   */
   readonly bootstrap: readonly string[]
   /** The name of this client in the logs and metrics of the brokers. Default `millrace`. */
   readonly clientId?: string
-  /** Default 3 s. */
+  /**
+   * How long opening a connection may take, including the TLS handshake, in milliseconds. An attempt that takes longer
+   * fails, and is retried like any other connection error. Raise it for a distant cluster. Default 3 s.
+   */
   readonly connectTimeoutMs?: number
-  /** The timeout of a request. `maxWaitMs` is added for a fetch. Default 30 s. */
+  /** How long the client waits for each response, in milliseconds. A fetch gets `maxWaitMs` more. Default 30 s. */
   readonly requestTimeoutMs?: number
   /** How long admin calls and metadata requests are retried after retriable errors. Default 30 s. */
   readonly retryTimeoutMs?: number

@@ -34,7 +34,7 @@ export class ConnectionError extends Error {
     'Check that the cluster is running, and that this machine can connect to the addresses in advertised.listeners of its brokers.'
 }
 
-/** A timeout. `cause` is the error of the last attempt, if there was one. */
+/** A call did not complete in time. `cause` is the error of the last attempt, if there was one. */
 export class TimeoutError extends Error {
   override readonly name = 'TimeoutError'
   /** The connection that timed out, if the error is about one. */

@@ -14,25 +14,29 @@ export type BrokersFunction = () => Promise<string[]> | string[]
 export interface KafkaConfig {
   /** `host:port` of one or more brokers. */
   brokers: string[] | BrokersFunction
-  /** Default `kafkajs`. */
+  /** The name of this client in the logs, metrics and quotas of the brokers. Default `kafkajs`. */
   clientId?: string
   /** Enables TLS, with the options of Node's `tls.connect`. */
   ssl?: boolean | ConnectionOptions
+  /** The SASL mechanism and the credentials with which each connection authenticates. Default: none. */
   sasl?: SASLOptions | Mechanism
+  /** Opens the connections, for example through a proxy. Default: Node's TCP or TLS sockets. */
   socketFactory?: ISocketFactory
-  /** Default 1000. */
+  /** How long opening a connection may take, in milliseconds. Default 1000. */
   connectionTimeout?: number
-  /** Includes the time of the provider. Default and minimum 10000. */
+  /** How long authentication may take, including the provider's time, in milliseconds. Default and minimum 10000. */
   authenticationTimeout?: number
-  /** How long before its end a SASL session is renewed. Default 10000. */
+  /** How many milliseconds before its end a SASL session is renewed. Default 10000. */
   reauthenticationThreshold?: number
-  /** Default 30000. */
+  /** How long the client waits for each response, in milliseconds. Default 30000. */
   requestTimeout?: number
   /** False disables `requestTimeout`. */
   enforceRequestTimeout?: boolean
+  /** How calls are retried after retriable errors. Producers, consumers and admin clients can override it. */
   retry?: RetryOptions
-  /** Default `INFO`. `KAFKAJS_LOG_LEVEL` overrides it. */
+  /** The most detailed level that is logged. `KAFKAJS_LOG_LEVEL` overrides it. Default `INFO`. */
   logLevel?: logLevel
+  /** Creates the function that receives the log entries. Default: they are written to the console as JSON. */
   logCreator?: logCreator
   /** For the client's own spans, unless a tracer has attached: the module `@opentelemetry/api`, or false for none. Default: the registered SDK. */
   openTelemetry?: OpenTelemetryApi | false

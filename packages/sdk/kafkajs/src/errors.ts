@@ -5,10 +5,15 @@ import type { PartitionMetadata } from './types.ts'
 type Reason = string | { readonly message: string }
 
 export interface KafkaJSErrorMetadata {
+  /** Whether the same call may succeed later. Default true. */
   retriable?: boolean
+  /** The underlying error, which becomes the `cause` of this one. */
   cause?: Error | undefined
+  /** The topic of the failed call. `KafkaJSError` itself ignores it. */
   topic?: string
+  /** The partition of the failed call. `KafkaJSError` itself ignores it. */
   partitionId?: number
+  /** The metadata of that partition. `KafkaJSError` itself ignores it. */
   metadata?: PartitionMetadata
 }
 
@@ -43,11 +48,15 @@ export class KafkaJSNonRetriableError extends KafkaJSError {
 /** An entry of Kafka's table of error codes. */
 interface ErrorCodeEntry {
   readonly message: string
+  /** Kafka's name of the error, such as `UNKNOWN_TOPIC_OR_PARTITION`. */
   readonly type?: string
+  /** Kafka's number of the error. */
   readonly code?: number
+  /** Whether the same request may succeed later. Default true. */
   readonly retriable?: boolean
-  /** The client's message and advice. */
+  /** The message of the underlying client's error. */
   readonly detail?: string
+  /** A sentence that says what to do about the error. */
   readonly fix?: string | null
 }
 
@@ -101,7 +110,9 @@ export class KafkaJSNumberOfRetriesExceeded extends KafkaJSNonRetriableError {
 }
 
 export interface KafkaJSConnectionErrorMetadata {
+  /** `host:port` of the broker whose connection failed. */
   broker?: string
+  /** The system's error code, such as `ECONNREFUSED`. */
   code?: string
 }
 

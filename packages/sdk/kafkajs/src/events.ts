@@ -39,6 +39,7 @@ export type CommonEvents<R extends Role> = {
 
 /** The method `on` for those events. */
 export interface CommonListeners<R extends Role> {
+  /** Adds a listener for one of `events`, and returns a function that removes it. Its errors are only logged. */
   on(name: CommonEvents<R>['CONNECT' | 'DISCONNECT'], listener: (event: ConnectEvent) => void): () => void
   on(name: CommonEvents<R>['REQUEST'], listener: (event: RequestEvent) => void): () => void
   on(name: CommonEvents<R>['REQUEST_TIMEOUT'], listener: (event: RequestTimeoutEvent) => void): () => void

@@ -18,7 +18,15 @@ function context(kafka: Kafka): KafkaContext {
   return { ...(Reflect.get(kafka, CONTEXT) as KafkaContext), hasTracer }
 }
 
-/** The connection settings for a cluster. Each object that it creates has its own connections. */
+/**
+ * The connection settings for a cluster. Each object that it creates has its own connections.
+ *
+ * @example
+ * const producer = new Kafka({ brokers: ['127.0.0.1:9092'] }).producer()
+ * await producer.connect()
+ * await producer.send({ topic: 'orders', messages: [{ key: 'ada', value: 'first order' }] })
+ * await producer.disconnect()
+ */
 export class Kafka {
   constructor(config: KafkaConfig) {
     const logger = createLogger({ level: config.logLevel, logCreator: config.logCreator })

@@ -3,15 +3,15 @@ import { KafkaJSNonRetriableError } from './errors.ts'
 
 /** Exponential backoff. Times are milliseconds. */
 export interface RetryOptions {
-  /** Default 5. */
+  /** How many times a call is retried before it fails with `KafkaJSNumberOfRetriesExceeded`. Default 5. */
   retries?: number
-  /** The first backoff. Default 300. */
+  /** The backoff before the first retry, in milliseconds. Default 300. */
   initialRetryTime?: number
   /** The growth of the backoff with each retry. Default 2. */
   multiplier?: number
   /** The jitter, as a share of the backoff. Default 0.2. */
   factor?: number
-  /** The longest backoff. Default 30000. */
+  /** The longest backoff between two retries, in milliseconds. Default 30000. */
   maxRetryTime?: number
   /** Decides whether a consumer restarts after its retries have failed. Default: it does. */
   restartOnFailure?: (error: Error) => Promise<boolean>

@@ -13,24 +13,48 @@ type Password = { username: string; password: string }
 
 /** The credentials of each built-in mechanism. */
 export type SASLMechanismOptionsMap = Record<'scram-sha-256' | 'scram-sha-512', Password> & {
-  plain: Password & { authorizationIdentity?: string }
+  plain: Password & {
+    /** The identity to act as. Default: that of `username`. */
+    authorizationIdentity?: string
+  }
   oauthbearer: { oauthBearerProvider: () => Promise<OauthbearerProviderResponse> }
-  aws: Record<'authorizationIdentity' | 'accessKeyId' | 'secretAccessKey', string> & { sessionToken?: string }
+  aws: Record<'authorizationIdentity' | 'accessKeyId' | 'secretAccessKey', string> & {
+    /** The token that belongs to temporary credentials. */
+    sessionToken?: string
+  }
 }
 export type SASLMechanism = keyof SASLMechanismOptionsMap
 export type SASLOptions = {
-  [Name in SASLMechanism]: { mechanism: Name } & SASLMechanismOptionsMap[Name]
+  [Name in SASLMechanism]: {
+    /** The name of the SASL mechanism, which decides what credentials are needed. */
+    mechanism: Name
+  } & SASLMechanismOptionsMap[Name]
 }[SASLMechanism]
-export type SASLMechanismOptions<Name> = Extract<SASLOptions, { mechanism: Name }>
+export type SASLMechanismOptions<Name> = Extract<
+  SASLOptions,
+  {
+    /** The name of the SASL mechanism, which decides what credentials are needed. */
+    mechanism: Name
+  }
+>
 
 /** A message to the broker. It begins with its length as an int32. */
-export type SaslAuthenticationRequest = { encode: () => Promise<Buffer> | Buffer }
+export type SaslAuthenticationRequest = {
+  /** Returns the bytes of the message for the broker. */
+  encode: () => Promise<Buffer> | Buffer
+}
 /** Reads a message of the broker, which also begins with its length. */
 export type SaslAuthenticationResponse<T> = {
+  /** Extracts the payload from the bytes of the broker's reply. */
   decode: (bytes: Buffer) => Promise<Buffer> | Buffer
+  /** Turns the result of `decode` into the result of `saslAuthenticate`. */
   parse: (decoded: Buffer) => T
 }
-export type SaslAuthenticateArgs<T> = { request: SaslAuthenticationRequest; response?: SaslAuthenticationResponse<T> }
+export type SaslAuthenticateArgs<T> = {
+  request: SaslAuthenticationRequest
+  /** Decodes and parses the broker's reply. Leave it out if the reply is not needed. */
+  response?: SaslAuthenticationResponse<T>
+}
 
 export type AuthenticationProviderArgs = {
   /** Performs one round trip. */
@@ -39,11 +63,15 @@ export type AuthenticationProviderArgs = {
   host: string
   port: number
 }
-export type Authenticator = { authenticate: () => Promise<void> }
+export type Authenticator = {
+  /** Performs the whole exchange with `saslAuthenticate`, and rejects if it fails. */
+  authenticate: () => Promise<void>
+}
 
 /** A custom SASL mechanism. */
 export type Mechanism = {
   mechanism: string
+  /** Creates the authenticator for a connection to a broker. */
   authenticationProvider: (broker: AuthenticationProviderArgs) => Authenticator
 }
 

@@ -7,6 +7,7 @@ export interface ISocketFactoryArgs {
   port: number
   /** The option `ssl`, unchanged. */
   ssl: ConnectionOptions
+  /** Call this when the socket is connected, which with TLS is after the handshake. */
   onConnect: () => void
 }
 

@@ -21,9 +21,11 @@ export interface IHeaders {
 export interface Message {
   /** Null is a tombstone. */
   value: string | Buffer | null
+  /** The key. By default, messages with the same key go to the same partition, and so keep their order. */
   key?: string | Buffer | null
+  /** Named metadata that travels with the message. Default: none. */
   headers?: IHeaders
-  /** Default: the partitioner decides. */
+  /** The partition to write to, counted from 0. Default: the partitioner decides. */
   partition?: number
   /** Milliseconds since the Unix epoch. Default: now. */
   timestamp?: string
@@ -37,6 +39,7 @@ export type PartitionMetadata = {
   leader: number
   replicas: number[]
   isr: number[]
+  /** The IDs of the brokers whose replicas are offline. */
   offlineReplicas?: number[]
 }
 

@@ -8,12 +8,15 @@ import type { SchemaFormatOptions, SubjectNameStrategy } from './schema-format.t
 import type { SchemaReference, SchemaType } from './schemas.ts'
 
 export interface SchemaRegistryOptions extends RegistryConnection {
-  /** For all formats that do not choose another one. Default `topic`. */
+  /**
+   * How the subject of a schema is named, in all formats that do not choose another way. Default `topic`, which gives
+   * names such as `orders-value`.
+   */
   readonly subjectNameStrategy?: SubjectNameStrategy
 }
 
 export interface JsonTextOptions extends SchemaFormatOptions, Pick<AvroOptions, 'bytesWithLength'> {
-  /** Default: that of each record or registered schema; for `schema` it is `AVRO`. */
+  /** The language of the schema. Default: that of each record or registered schema; for `schema` it is `AVRO`. */
   readonly type?: SchemaType
   /** The message of a Protobuf schema, as for `protobuf()`. */
   readonly message?: string

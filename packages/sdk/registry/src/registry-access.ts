@@ -16,6 +16,7 @@ export interface RegistryConnection {
    * application authenticates as the same user. That user's secret is sent only over HTTPS, or to this machine.
    */
   readonly connection?: Partial<ConnectionOptions>
+  /** The credentials for the registry. Default: those in `url`, or else those of `connection`. */
   readonly auth?: RegistryAuth
   /** The trusted CAs and the client certificate for HTTPS, as for `createClient`. Default: those of `connection`, or Node's default CAs. */
   readonly tls?: TlsOptions

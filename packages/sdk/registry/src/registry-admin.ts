@@ -16,8 +16,9 @@ export type CompatibilityLevel =
 
 export interface SchemaToRegister {
   readonly schema: string | object
-  /** Default `AVRO`. */
+  /** The language of the schema. Default `AVRO`. */
   readonly type?: SchemaType
+  /** The schemas that this one imports or refers to by name. Default: none. */
   readonly references?: readonly SchemaReference[]
 }
 
@@ -61,6 +62,7 @@ export class RegistryAdmin {
     this.schemas = schemas
   }
 
+  /** The names of all subjects, without the deleted ones. */
   subjects(): Promise<string[]> {
     return this.http.request('cannot list the subjects', 'GET', '/subjects')
   }
@@ -70,6 +72,7 @@ export class RegistryAdmin {
     return this.http.request(`cannot list the versions of ${subject}`, 'GET', `${path(subject)}/versions`)
   }
 
+  /** A version of a subject, by default the latest. Rejects with `RegistryError` if it does not exist. */
   async schema(subject: string, version: number | 'latest' = 'latest'): Promise<RegisteredSchema> {
     const what = `cannot read version ${version} of ${subject}`
     return toRegisteredSchema(await this.http.request<Stored>(what, 'GET', `${path(subject)}/versions/${version}`))
@@ -139,7 +142,10 @@ export class RegistryAdmin {
     return own.length > 0 ? list(query) : list()
   }
 
-  /** Returns the id of the schema, even if it was already registered. */
+  /**
+   * Registers a schema under a subject, and returns its ID, even if it was already registered. Rejects with
+   * `RegistryError` if the schema is invalid or incompatible.
+   */
   register(subject: string, schema: SchemaToRegister): Promise<number> {
     return this.schemas.resolveId(subject, toNewSchema(schema), true)
   }
@@ -193,6 +199,7 @@ export class RegistryAdmin {
       .compatibilityLevel
   }
 
+  /** Sets the compatibility level that new versions of a subject must meet, or without a subject the global default. */
   async setCompatibility(level: CompatibilityLevel, subject?: string): Promise<void> {
     const end = subject === undefined ? '' : `/${encodeURIComponent(subject)}`
     await this.http.request('cannot set the compatibility level', 'PUT', `/config${end}`, { compatibility: level })
@@ -203,6 +210,7 @@ export class RegistryAdmin {
     return this.http.request(`cannot delete ${subject}`, 'DELETE', `${path(subject)}?permanent=${permanent}`)
   }
 
+  /** Deletes one version of a subject. Its records can still be read, unless `permanent` is set. */
   async deleteVersion(subject: string, version: number, { permanent = false }: DeleteOptions = {}): Promise<void> {
     const what = `cannot delete version ${version} of ${subject}`
     await this.http.request(what, 'DELETE', `${path(subject)}/versions/${version}?permanent=${permanent}`)

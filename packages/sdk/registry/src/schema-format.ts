@@ -26,7 +26,7 @@ export interface SchemaFormatOptions {
   readonly register?: boolean
   /** Write with the registered schema that has this id. */
   readonly id?: number
-  /** Default: the strategy passed to `schemaRegistry`. */
+  /** How the subject of the schema is named. Default: the strategy passed to `schemaRegistry`. */
   readonly subjectNameStrategy?: SubjectNameStrategy
 }
 

@@ -41,6 +41,10 @@ export class SchemaRegistry {
 
   /** Avro. Without a type parameter the type follows from a schema that is a literal. */
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- with two of them, avro<Order>() means the other signature
+  /**
+   * Returns an Avro format for the `key` or `value` of a producer or consumer. Without a type parameter, the type
+   * follows from a schema that is a literal, unless `dates` is false.
+   */
   avro<const S extends AvroSchema, _Inferred extends true>(
     options: SchemaFormatOptions & { readonly schema: S; readonly dates?: true },
   ): Format<AvroValue<S>>
@@ -50,7 +54,7 @@ export class SchemaRegistry {
     return new SchemaFormat<T>(this.schemas, 'AVRO', this.withStrategy(options), () => loadAvro<T>(options))
   }
 
-  /** Protocol Buffers. `schema` is the text of a .proto file. */
+  /** Returns a Protobuf format for a producer or consumer. `schema` is the text of a .proto file. */
   protobuf<T = unknown>(options: SchemaFormatOptions & ProtobufOptions = {}): Format<T> {
     check('registry.protobuf', PROTOBUF_OPTIONS, options)
     return new SchemaFormat<T>(this.schemas, 'PROTOBUF', this.withStrategy(options), () => loadProtobuf<T>(options))
@@ -96,7 +100,15 @@ export class SchemaRegistry {
   }
 }
 
-/** Connects to a schema registry with Confluent's API when a schema is first needed. There is nothing to close. */
+/**
+ * Creates a client for a schema registry with Confluent's API. It connects when a schema is first needed, and there is
+ * nothing to close.
+ *
+ * @example
+ * const registry = schemaRegistry({ url: 'http://127.0.0.1:8081' })
+ * const value = registry.avro({ schema: { type: 'record', name: 'Invoice', fields: [{ name: 'id', type: 'long' }] } })
+ * await client.producer({ value }).send({ topic: 'invoices', value: { id: 7 } })
+ */
 export function schemaRegistry(options: SchemaRegistryOptions): SchemaRegistry {
   return new SchemaRegistry(options)
 }

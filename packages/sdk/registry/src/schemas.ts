@@ -8,12 +8,13 @@ export type SchemaType = 'AVRO' | 'PROTOBUF' | 'JSON'
 /** A schema that another one uses, under the name that it has there: the full name of an Avro type, the path of an imported .proto file, or the URI of a `$ref`. */
 export interface SchemaReference {
   readonly name: string
-  /** Its subject. Default: `name`. */
+  /** The subject under which the referenced schema is registered. Default: `name`. */
   readonly subject?: string
-  /** Default: the latest. */
+  /** The version of the referenced subject. Default: the latest. */
   readonly version?: number
   /** The schema itself. It is registered together with the schema that uses it. */
   readonly schema?: string | object
+  /** The schemas that `schema` refers to in turn. Default: none. */
   readonly references?: readonly SchemaReference[]
 }
 

@@ -23,10 +23,15 @@ export interface SinkRunOptions extends HarnessOptions {
 export interface RecordToPut {
   readonly topic: string
   readonly value: Data
+  /** The key, as a converter would have decoded it. Default: none. */
   readonly key?: Data
+  /** The partition that the record comes from. Default 0. */
   readonly partition?: number
+  /** The offset of the record. Default: the one after the previous record of the partition, starting at 0. */
   readonly offset?: number
+  /** The time of the record, in milliseconds since 1970. Default: now. */
   readonly timestamp?: number
+  /** The headers, as a converter would have decoded them. Default: none. */
   readonly headers?: readonly Header[]
 }
 
@@ -52,12 +57,12 @@ export interface SinkRun extends AsyncDisposable {
 }
 
 /**
- * Runs a sink connector for a test. At the end the partitions are closed, as when a worker stops:
+ * Runs a sink connector for a test, without a cluster. When the run is disposed of, its partitions are closed, as when
+ * a worker stops. Rejects if the settings are invalid or the task cannot start.
  *
- * ```ts
+ * @example
  * await using run = await runSink(fileSink, { file: 'orders.txt' })
  * await run.put([{ topic: 'orders', value: { schema: null, value: 'first' } }])
- * ```
  */
 export async function runSink<Keys extends ConfigKeys>(
   connector: SinkConnector<Keys>,

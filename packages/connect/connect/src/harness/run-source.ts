@@ -30,12 +30,11 @@ export interface SourceRun extends AsyncDisposable {
 }
 
 /**
- * Runs a source connector for a test:
+ * Runs a source connector for a test, without a cluster. Rejects if the settings are invalid.
  *
- * ```ts
+ * @example
  * await using run = await runSource(fileSource, { file: 'orders.txt', topic: 'orders' })
  * const [first] = await run.take(1)
- * ```
  */
 export async function runSource<Keys extends ConfigKeys>(
   connector: SourceConnector<Keys>,

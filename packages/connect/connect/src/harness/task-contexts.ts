@@ -7,11 +7,11 @@ import { ErrorHandling } from '../tasks/error-handling.ts'
 
 /** Options of the harness. */
 export interface HarnessOptions {
-  /** Default 1. The connector decides how many there are. */
+  /** The most tasks that the connector may divide its work among, like `tasks.max`. Default 1. */
   readonly tasksMax?: number
   /** Receives what the tasks log, with the level and the message first. Default: nothing is logged. */
   readonly log?: (level: string, event: string, fields: object) => void
-  /** Default 16 MiB. */
+  /** How many bytes a task may buffer, which it reads from `context.bufferBytes`. Default 16 MiB. */
   readonly bufferBytes?: number
 }
 

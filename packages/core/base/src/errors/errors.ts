@@ -12,7 +12,9 @@ export type MillraceErrorCode =
   | 'UNREACHABLE'
 
 export interface MillraceErrorDetails {
+  /** Whether the same call may succeed later. Default false. */
   readonly retriable?: boolean
+  /** The underlying error, which becomes the `cause` of this one. */
   readonly cause?: unknown
   /** The suggested fix, as a sentence. */
   readonly fix?: string

@@ -308,10 +308,15 @@ export interface RaftWrite {
 
 /** A structured log. `event` says what happened and what the operator can do; `fields` have the details, such as node, partition and epoch. */
 export interface Logger {
+  /** Logs a detail that is of use only when tracing a problem. */
   debug(fields: LogFields, event: string): void
+  /** Logs an event of normal operation. */
   info(fields: LogFields, event: string): void
+  /** Logs a problem after which the work continues. */
   warn(fields: LogFields, event: string): void
+  /** Logs a failure that needs an operator's attention. */
   error(fields: LogFields, event: string): void
+  /** Returns a logger that adds these fields to each entry. */
   child(fields: LogFields): Logger
 }
 

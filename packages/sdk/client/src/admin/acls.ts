@@ -66,16 +66,20 @@ export function decodeOperations(bits: number): readonly Acl['operation'][] | nu
 
 /** An ACL to create. */
 export interface NewAcl extends Omit<Acl, 'patternType' | 'host' | 'permission'> {
-  /** Default `literal`. */
+  /**
+   * Whether `resourceName` is the whole name of the resource (`literal`) or its beginning (`prefixed`). Default
+   * `literal`.
+   */
   readonly patternType?: Acl['patternType']
-  /** Default `*`. */
+  /** The IP address of the clients to which the ACL applies. Default `*`, which means all. */
   readonly host?: string
-  /** Default `allow`. */
+  /** Whether the ACL allows or denies the operation. A denial overrides every ACL that allows it. Default `allow`. */
   readonly permission?: Acl['permission']
 }
 
 /** Selects the ACLs that match all of these values. */
 export interface AclFilter extends Partial<Omit<Acl, 'resourceType' | 'patternType'>> {
+  /** Selects the ACLs of this type of resource. Default `any`. */
   readonly resourceType?: Acl['resourceType'] | 'any'
   /** `match`: all ACLs that apply to the resource `resourceName`, whatever their pattern type. */
   readonly patternType?: Acl['patternType'] | 'any' | 'match'

@@ -116,13 +116,13 @@ export class Admin {
     this.transactions = new TransactionAdmin(this.calls)
   }
 
-  /** Resolves when all brokers know the topic and its leaders, at most five seconds after its creation. */
+  /** Creates a topic, and waits up to 5 s until all brokers know it. Rejects with `KafkaError` if it exists. */
   async createTopic(topic: NewTopic, options: ChangeOptions = {}): Promise<void> {
     check('admin.createTopic', ADMIN.createTopic, { topic, options })
     unwrapOne(await this.calls.run(options, (call) => createTopics(call, [topic], options.validateOnly)))
   }
 
-  /** `createTopic` for several topics. */
+  /** Creates several topics as `createTopic` does. Rejects with `BatchError` if any of them fails. */
   async createTopics(topics: readonly NewTopic[], options: ChangeOptions = {}): Promise<void> {
     check('admin.createTopics', ADMIN.createTopics, { topics, options })
     unwrapAll('topics', await this.calls.run(options, (call) => createTopics(call, topics, options.validateOnly)))

@@ -34,6 +34,7 @@ export type ConfigResourceType = keyof typeof TYPES
 /** A configurable resource. The name of a broker and of its loggers is the broker id; a broker without a name means the cluster-wide defaults. */
 export interface ConfigResource {
   readonly type: ConfigResourceType
+  /** The name of the resource, or the ID of a broker. Leave it out for the defaults of all brokers. */
   readonly name?: string
 }
 

@@ -21,7 +21,9 @@ export interface GroupListing {
 
 /** Selects groups in one of these states, such as `Empty`, and of one of these types, such as `classic`. */
 export interface GroupListOptions extends CallOptions {
+  /** Lists only the groups in one of these states, such as `Stable` or `Empty`. Default: all. */
   readonly states?: readonly string[]
+  /** Lists only the groups of one of these types, such as `classic`, `consumer` or `share`. Default: all. */
   readonly types?: readonly string[]
 }
 
@@ -39,7 +41,9 @@ export interface GroupOffsetsOptions extends CallOptions {
 
 /** A member as `describe` returns it. A static member can be identified by its `instanceId` alone. */
 export interface MemberRef {
+  /** The ID that the coordinator has given the member. */
   readonly memberId?: string
+  /** The ID of a static member, which is its consumer's option `instanceId`. */
   readonly instanceId?: string | null
 }
 

@@ -39,7 +39,7 @@ export interface GroupLag {
 export interface OffsetReset {
   /** The timestamp is in milliseconds since the Unix epoch. */
   readonly to: 'earliest' | 'latest' | { readonly timestamp: number }
-  /** Default: the partitions for which the group has committed an offset. */
+  /** The topics whose offsets are reset. Default: the partitions for which the group has committed an offset. */
   readonly topics?: readonly string[]
 }
 

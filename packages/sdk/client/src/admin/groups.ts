@@ -222,7 +222,10 @@ export class GroupAdmin {
   async removeMembers(
     groupId: string,
     members?: readonly MemberRef[],
-    options: CallOptions & { readonly reason?: string } = {},
+    options: CallOptions & {
+      /** Why the members are removed. The text is sent to the group's coordinator. */
+      readonly reason?: string
+    } = {},
   ): Promise<void> {
     check('admin.groups.removeMembers', GROUPS.removeMembers, { groupId, members, options })
     const outcomes = await this.calls.run(options, async (call) => {
@@ -238,7 +241,7 @@ export class GroupAdmin {
     await this.calls.run(options, (call) => this.deleteOne(call, groupId))
   }
 
-  /** `delete` for several groups. */
+  /** Deletes several groups with their committed offsets. Rejects with `BatchError` if any group fails. */
   async deleteAll(groupIds: readonly string[], options: CallOptions = {}): Promise<void> {
     check('admin.groups.deleteAll', GROUPS.deleteAll, { groupIds, options })
     const outcomes = await this.calls.run(options, (call) => {

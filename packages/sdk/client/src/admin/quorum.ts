@@ -56,6 +56,7 @@ export class QuorumAdmin {
     this.calls = calls
   }
 
+  /** Describes the controller quorum: its leader, and how far its voters and observers have replicated the log. */
   async describe(options: CallOptions = {}): Promise<QuorumDescription> {
     check('admin.quorum.describe', QUORUM.describe, { options })
     const request = { topics: [{ topicName: METADATA, partitions: [{ partitionIndex: 0 }] }] }

@@ -11,8 +11,11 @@ const { flag, listOf, numberAtLeast, objectOf, oneOf, optional, orNull, text, re
 
 /** The entity that a quota applies to: a user, a client id, both, or an IP address. Null means the default entity. */
 export interface QuotaEntity {
+  /** The user to whom the quota applies. Null stands for the default of all users. */
   readonly user?: string | null
+  /** The client ID to which the quota applies. Null stands for the default of all client IDs. */
   readonly clientId?: string | null
+  /** The IP address to which the quota applies. Null stands for the default of all addresses. */
   readonly ip?: string | null
 }
 
@@ -30,9 +33,13 @@ export interface QuotaChange<Value extends number | string = number> {
 
 /** Selects quotas: `any` matches every name and the default. Entities with additional components match too, unless `strict` is set. */
 export interface QuotaFilter {
+  /** Selects the quotas of this user, of the default user (null), or of any user. */
   readonly user?: string | null | { readonly any: true }
+  /** Selects the quotas of this client ID, of the default client ID (null), or of any client ID. */
   readonly clientId?: string | null | { readonly any: true }
+  /** Selects the quotas of this IP address, of the default address (null), or of any address. */
   readonly ip?: string | null | { readonly any: true }
+  /** Leaves out the entities that have a component which the filter does not name. Default false. */
   readonly strict?: boolean
 }
 

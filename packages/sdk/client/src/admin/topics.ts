@@ -18,17 +18,22 @@ import { convertUnits } from './units.ts'
 /** A topic to be created. */
 export interface NewTopic {
   readonly name: string
-  /** Default: `num.partitions` of the broker. */
+  /**
+   * The number of partitions, which limits how many members of a consumer group can read at once. It can be raised
+   * later, but not lowered. Default: `num.partitions` of the broker.
+   */
   readonly partitions?: number
-  /** Default: `default.replication.factor` of the broker. */
+  /** The number of brokers that store each partition. Default: `default.replication.factor` of the broker. */
   readonly replicationFactor?: number
   /** For each partition the brokers with its replicas, the preferred leader first. Instead of `partitions` and `replicationFactor`. */
   readonly assignments?: readonly (readonly number[])[]
+  /** Settings of the topic, such as `{ 'cleanup.policy': 'compact' }`. The others have the broker's defaults. */
   readonly configs?: Readonly<Record<string, string>>
 }
 
 /** With `validateOnly` the request is checked, but nothing is changed. */
 export interface ChangeOptions extends CallOptions {
+  /** Has the cluster check the request without changing anything. Default false. */
   readonly validateOnly?: boolean
 }
 

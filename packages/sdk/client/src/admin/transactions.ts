@@ -34,8 +34,11 @@ export interface TransactionDescription extends TransactionListing {
 
 /** Selects transactional ids in one of these states, of these producers, or with a transaction that has been open for this long. */
 export interface TransactionListOptions extends CallOptions {
+  /** Lists only the transactional IDs in one of these states, such as `Ongoing`. Default: all. */
   readonly states?: readonly string[]
+  /** Lists only the transactional IDs of these producers. Default: all. */
   readonly producerIds?: readonly number[]
+  /** Lists only the transactions that have been open for this many milliseconds. Default: all. */
   readonly openForMs?: number
 }
 

@@ -108,6 +108,7 @@ export class BatchReader {
     })
   }
 
+  /** Closes the reader's connections. It cannot be used afterwards. */
   close(): void {
     this.isClosed = true
     for (const { pool } of [this.busy, this.idle]) pool.close()

@@ -32,6 +32,7 @@ export interface IdentifiedPartition extends TopicPartition {
 /** An offset to commit for a group. */
 export interface NewOffset extends TopicPartition {
   readonly offset: number
+  /** Text of your own that the group stores with the offset. Default: none. */
   readonly metadata?: string
 }
 

@@ -9,9 +9,9 @@ const { flag, listOf, numberAtLeast, objectOf, oneOf, optional, text, integerAtL
 /** A topic or partition to read. */
 export interface Assignment {
   readonly topic: string
-  /** Default: all partitions, including those that are added later, unless `until` is set. */
+  /** The partition to read. Default: all partitions, including those that are added later, unless `until` is set. */
   readonly partition?: number
-  /** Default `earliest`. */
+  /** Where reading starts: at either end, at an offset, or at a timestamp. Default `earliest`. */
   readonly from?: StartPosition
   /** Reading stops before this offset. The iteration completes when it has stopped in all partitions. */
   readonly to?: number
@@ -19,12 +19,16 @@ export interface Assignment {
 
 /** Options of `client.consumer`. */
 export interface ConsumerOptions<K = Uint8Array, V = Uint8Array> extends DecodingOptions<K, V> {
+  /** The topics or partitions to read, each with its start position, as in `[{ topic: 'orders', from: 'latest' }]`. */
   readonly assign: readonly Assignment[]
   /** `end`: stop after the records that exist at the start. Default: continue with new records. */
   readonly until?: 'end'
   /** How long a broker waits for `minBytes` before it responds. Default 500 ms. */
   readonly maxWaitMs?: number
-  /** Default 1: a broker responds as soon as there is a record. */
+  /**
+   * How many bytes a broker collects before it responds to a fetch, for at most `maxWaitMs`. A higher value saves
+   * requests and adds latency. Default 1: a broker responds as soon as there is a record.
+   */
   readonly minBytes?: number
   /** Reads from a replica in this rack or availability zone, if the brokers have a `replica.selector.class`. Default: `rack` of the client. */
   readonly rack?: string | undefined

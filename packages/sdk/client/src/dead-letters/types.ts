@@ -48,11 +48,11 @@ export interface DeadLetterFilter {
   readonly origin?: string | undefined
   /** The earliest timestamp, inclusive, in milliseconds since the Unix epoch. */
   readonly since?: number | undefined
-  /** The latest timestamp, exclusive. */
+  /** The latest timestamp, exclusive, in milliseconds since the Unix epoch. */
   readonly until?: number | undefined
-  /** Only this dead letter. */
+  /** Selects only the dead letter at this position. */
   readonly at?: DeadLetterPosition | undefined
-  /** Not these dead letters. */
+  /** Leaves out the dead letters at these positions. */
   readonly except?: readonly DeadLetterPosition[] | undefined
 }
 

@@ -250,7 +250,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     await handleInTransactions({ world, loop, progress, signal, closed: this.leaving.signal }, producer, traced)
   }
 
-  /** For `commitOffsets` of a transaction. */
+  /** What this member has handled, in the form that `commitOffsets` of a transaction reads. */
   get progress(): GroupProgress {
     if (this.mode === 'run')
       throw refusal(
@@ -290,7 +290,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     this.partitions.pause(topicPartition)
   }
 
-  /** Does nothing if this member no longer owns the partition, because it is often called from a timer. */
+  /** Resumes a partition after `pause`. It does nothing if this member no longer owns the partition. */
   resume(topicPartition: TopicPartition): void {
     check('consumer.resume', PARTITION, topicPartition)
     this.partitions.resume(topicPartition)

@@ -40,7 +40,10 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
    * at close. `manual` leaves it to `commit()`.
    */
   readonly commit?: 'handled' | 'manual'
-  /** Default 1 s. */
+  /**
+   * How often the offsets of handled records are committed, in milliseconds. After a crash, the records since the last
+   * commit are delivered again. Default 1 s.
+   */
   readonly commitIntervalMs?: number
   /** Makes this a static member: it keeps its partitions while it restarts. Each member needs its own id. */
   readonly instanceId?: string

@@ -19,6 +19,7 @@ export interface WorkGroupMember {
 }
 
 export interface WorkGroupOptions {
+  /** The name of the group. All processes that use it share the work. */
   readonly group: string
   /** The protocol type, shown in group listings. A group rejects members of another type. Default `work`. */
   readonly protocolType?: string

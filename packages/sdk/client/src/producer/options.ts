@@ -29,9 +29,15 @@ interface SendingOptions {
   readonly acks?: 'all' | 1 | 0
   /** Whether the broker detects duplicates, so that a retry does not write them twice. Requires acks `all`, with which it is the default. */
   readonly idempotent?: boolean
-  /** Default `none`. */
+  /**
+   * The codec that compresses each batch. It saves network traffic and disk space, and costs CPU time. Consumers detect
+   * it themselves. Default `none`.
+   */
   readonly compression?: Codec
-  /** For gzip 0 to 9, for zstd 1 to 22. Default: that of the codec. */
+  /**
+   * A higher level makes smaller batches with more CPU time: 0 to 9 for gzip, 1 to 22 for zstd. Default: that of the
+   * codec.
+   */
   readonly compressionLevel?: number
   /** How long a batch waits for more records, but at most half of `deliveryTimeoutMs`, and not while the buffer is full. Default 5 ms. */
   readonly lingerMs?: number

@@ -16,10 +16,13 @@ export interface FormatContext {
  * and others continue. What was loaded must be cached, because the record is then prepared again.
  */
 export interface Format<T> {
+  /** Returns the bytes of a key or value. If it throws, the send fails with `EncodingError`. */
   encode(value: T, context: FormatContext): Uint8Array
-  /** Throws for bytes that are not of this format. */
+  /** Returns the key or value that the bytes stand for. Throws for bytes that are not of this format. */
   decode(bytes: Uint8Array, context: FormatContext): T
+  /** Loads what `encode` needs for this value, such as a schema. Returns undefined if nothing is missing. */
   prepareEncode?(value: T, context: FormatContext): Promise<void> | undefined
+  /** Loads what `decode` needs for these bytes, such as a schema. Returns undefined if nothing is missing. */
   prepareDecode?(bytes: Uint8Array, context: FormatContext): Promise<void> | undefined
   /** The headers in which other producers describe the bytes of a key or value. They would be wrong for new bytes, so a producer with this format drops them. */
   readonly describedBy?: { readonly key: string; readonly value: string }
@@ -37,11 +40,13 @@ export const DECODER: argument.Validator = {
 
 /** A format that is the same in all topics. */
 export interface PlainFormat<T> extends Format<T> {
+  /** Returns the bytes of a key or value. */
   encode(value: T): Uint8Array
+  /** Returns the key or value that the bytes stand for. Throws for bytes that are not of this format. */
   decode(bytes: Uint8Array): T
 }
 
-/** UTF-8. Invalid bytes cause an error instead of being replaced. */
+/** The format for strings, as UTF-8. Invalid bytes cause an error instead of being replaced. */
 export const text: PlainFormat<string> = {
   encode: (value) => Buffer.from(value),
   decode: (bytes) => new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes),
@@ -53,15 +58,18 @@ const JSON_FORMAT: PlainFormat<unknown> = {
   decode: (bytes) => JSON.parse(text.decode(bytes)),
 }
 
-/** JSON in UTF-8. The type is what the application expects; it is not validated. */
+/** Returns the format for JSON in UTF-8. `T` is what the application expects; it is not validated. */
 export function json<T = unknown>(): PlainFormat<T> {
   return JSON_FORMAT as PlainFormat<T>
 }
 
 export interface RecordFormats<K, V> {
-  /** Default: bytes. */
+  /** The format that encodes and decodes keys, such as `text`. Default: bytes, and producers accept strings too. */
   readonly key?: Format<K>
-  /** Default: bytes. */
+  /**
+   * The format that encodes and decodes values, such as `json<Order>()`. Default: bytes, and producers accept strings
+   * too.
+   */
   readonly value?: Format<V>
 }
 

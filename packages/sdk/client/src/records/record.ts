@@ -18,16 +18,18 @@ export type ProducerHeaders =
  */
 export interface ProducerRecord<K = Data, V = Data> {
   readonly topic: string
+  /** The key. By default, records with the same key go to the same partition, and so keep their order. */
   readonly key?: K | null
   readonly value: V | null
+  /** Named metadata that travels with the record, such as a correlation ID. Default: none. */
   readonly headers?: ProducerHeaders
-  /** Default: chosen by the `partitioner` of the producer. */
+  /** The partition to write to, counted from 0. Default: the `partitioner` of the producer chooses it. */
   readonly partition?: number
   /** Milliseconds since the Unix epoch. Default: now, or the time of the delivery for a scheduled record. */
   readonly timestamp?: number
   /** Schedules the record: it is written to `topic` at this time, at most 366 days from now. A number is in milliseconds since the Unix epoch. */
   readonly deliverAt?: Date | number | undefined
-  /** The same with a delay, such as `'30m'`. */
+  /** Schedules the record: it is written to `topic` after this delay, such as `'30m'`. */
   readonly deliverAfter?: Duration | undefined
   /** Names a scheduled record within its topic, in up to 255 bytes. A later record with this ID replaces it, and `cancel` removes it. */
   readonly scheduleId?: string | undefined

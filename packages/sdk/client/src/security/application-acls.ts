@@ -34,8 +34,11 @@ export interface Application {
   readonly tables?: readonly string[]
   /** The topics to which it writes its results. */
   readonly outputs?: readonly string[]
+  /** The consumer group or share group in which the application reads. */
   readonly group?: string
+  /** The `transactionalId` of the application's producer. */
   readonly transactionalId?: string
+  /** The topic that holds the application's dead letters. */
   readonly deadLetterTopic?: string
   /** The topic of `retry.delays`, which `retryTopic(group)` returns. */
   readonly retryTopic?: string

@@ -13,16 +13,22 @@ const { objectOf, optional } = argument
 export interface AwsCredentials {
   readonly accessKeyId: string
   readonly secretAccessKey: string
+  /** The token that belongs to temporary credentials, such as those of an assumed role. */
   readonly sessionToken?: string | undefined
 }
 
 /** Options of `awsMskIam`. Without `profile`, `roleArn` or `credentials`, the default credentials of the AWS SDK are used. */
 export interface AwsMskIamOptions {
-  /** Default: the region in the broker's host name, then `AWS_REGION` or `AWS_DEFAULT_REGION`. */
+  /**
+   * The AWS region of the cluster. Default: the region in the broker's host name, then `AWS_REGION` or
+   * `AWS_DEFAULT_REGION`.
+   */
   readonly region?: string | undefined
+  /** The profile in the AWS configuration files whose credentials are used. */
   readonly profile?: string | undefined
   /** A role that is assumed with the default credentials. */
   readonly roleArn?: string | undefined
+  /** The session name under which a role is assumed. Default: that of the signer library. */
   readonly roleSessionName?: string | undefined
   /** An access key, or a credential provider of the AWS SDK. */
   readonly credentials?: AwsCredentials | (() => Promise<AwsCredentials>) | undefined

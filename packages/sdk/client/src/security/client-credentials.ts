@@ -9,6 +9,7 @@ export interface ClientCredentials {
   readonly url: string
   readonly clientId: string
   readonly clientSecret: string
+  /** The OAuth scopes to request, separated by spaces. Default: the provider decides. */
   readonly scope?: string
   /** URL-encodes the id and the secret, for providers that decode them (RFC 6749, section 2.3.1). Default false, as in Kafka. */
   readonly urlEncode?: boolean

@@ -2,14 +2,22 @@
 
 /** Authentication with a user name and a password. */
 export interface PasswordOptions {
+  /**
+   * The SASL mechanism, which the broker must have enabled. `PLAIN` sends the password itself, so use it with `tls`.
+   */
   readonly mechanism: 'PLAIN' | 'SCRAM-SHA-256' | 'SCRAM-SHA-512'
+  /** The name of the user. ACLs refer to it as `User:NAME`. */
   readonly username: string
-  /** A function is called for each authentication, so that a changed password needs no restart. */
+  /**
+   * The password, or a function that returns it. A function is called for each authentication, so that a changed
+   * password needs no restart.
+   */
   readonly password: string | (() => string | Promise<string>)
 }
 
 /** Authentication with a token from an identity provider. */
 export interface TokenOptions {
+  /** Selects authentication with an OAuth 2 bearer token. */
   readonly mechanism: 'OAUTHBEARER'
   /** Called for each authentication, so it should cache a token while that is valid. `clientCredentials` creates such a function. */
   readonly token: () => string | Promise<string>

@@ -6,9 +6,13 @@ type Fields = Readonly<Record<string, unknown>>
 
 /** Where a client writes its log. A pino logger and `console` fit. */
 export interface ClientLogger {
+  /** Receives details, such as opened connections and failed requests. */
   debug(fields: Fields, message: string): void
+  /** Receives normal events, such as lost connections and changed assignments. */
   info(fields: Fields, message: string): void
+  /** Receives failed commits, dead letters and the client's warnings. */
   warn(fields: Fields, message: string): void
+  /** Receives permanent failures, such as records that were not acknowledged. */
   error(fields: Fields, message: string): void
 }
 

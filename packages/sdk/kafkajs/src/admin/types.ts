@@ -45,10 +45,14 @@ type Operations = {
   listTopics(): Promise<string[]>
   /** The partitions of these topics, or of all. Rejects if one does not exist. */
   fetchTopicMetadata(request?: { topics: string[] }): Promise<{ topics: ITopicMetadata[] }>
-  /** Creates the missing topics and waits for their leaders. False if any topic existed. Other failures are in a `KafkaJSAggregateError`. */
+  /**
+   * Creates the missing topics and waits for their leaders, whatever `waitForLeaders` says. Resolves with false if any
+   * topic existed. Other failures are in a `KafkaJSAggregateError`.
+   */
   createTopics(request: Change & { topics: ITopicConfig[]; waitForLeaders?: boolean }): Promise<boolean>
   /** Adds partitions. As in kafkajs, the result is undefined despite its type. */
   createPartitions(request: Change & { topicPartitions: ITopicPartitionConfig[] }): Promise<boolean>
+  /** Deletes topics with their messages. Rejects if one does not exist. */
   deleteTopics(request: Timeout & { topics: string[] }): Promise<void>
   /** `low` is the first offset of a partition. `high` and `offset` are its last stable offset. */
   fetchTopicOffsets(topic: string): Promise<(SeekEntry & Record<'low' | 'high', string>)[]>
@@ -58,16 +62,20 @@ type Operations = {
   deleteTopicRecords(request: TopicOffsets): Promise<void>
   /** Starts to move partitions, and does not wait for their data. */
   alterPartitionReassignments(request: Timeout & { topics: PartitionReassignment[] }): Promise<void>
-  /** The moves in progress, of these partitions or of all. */
+  /** The moves in progress, of the partitions in `topics` or else of all. */
   listPartitionReassignments(
     request: Timeout & { topics?: TopicPartitions[] },
   ): Promise<ListPartitionReassignmentsResponse>
+  /** The IDs and protocol types of the groups on all brokers. */
   listGroups(): Promise<{ groups: GroupOverview[] }>
-  /** A group that does not exist has the state `Dead`. */
+  /** The states and members of groups. A group that does not exist has the state `Dead`. */
   describeGroups(groupIds: string[]): Promise<GroupDescriptions>
   /** Deletes groups without members. Rejects with `KafkaJSDeleteGroupsError`, which lists the others. */
   deleteGroups(groupIds: string[]): Promise<DeleteGroupsResult[]>
-  /** The committed offsets, `-1` where there is none. `resolveOffsets` commits the end of such partitions, and needs a group without members. */
+  /**
+   * The committed offsets of a group in `topics`, or else in all topics, with `-1` where there is none.
+   * `resolveOffsets` commits the end of such partitions, and needs a group without members.
+   */
   fetchOffsets(
     request: Group & { topics?: string[]; resolveOffsets?: boolean },
   ): Promise<{ topic: string; partitions: FetchOffsetsPartition[] }[]>
@@ -75,15 +83,18 @@ type Operations = {
   setOffsets(request: Group & TopicOffsets): Promise<void>
   /** Commits the current start or end of all partitions, for a group without members. */
   resetOffsets(request: Group & { topic: string; earliest: boolean }): Promise<void>
+  /** The settings of topics or brokers, with the source of each value. */
   describeConfigs(request: {
     resources: ResourceConfigQuery[]
     includeSynonyms: boolean
   }): Promise<DescribeConfigResponse>
   /** Replaces all settings of each resource: those that are not named return to their defaults. */
   alterConfigs(request: { resources: IResourceConfig[]; validateOnly: boolean }): Promise<Untyped>
-  /** Resolves with true. An ACL that exists is not an error. */
+  /** Creates ACLs, and resolves with true. An ACL that exists is not an error. */
   createAcls(request: { acl: AclEntry[] }): Promise<boolean>
+  /** The ACLs that match the filter, grouped by their resources. */
   describeAcls(filter: AclFilter): Promise<DescribeAclResponse>
+  /** Deletes the ACLs that match any of the filters, and returns them for each filter. */
   deleteAcls(request: { filters: AclFilter[] }): Promise<DeleteAclResponse>
 }
 
@@ -94,8 +105,11 @@ export type Result<Name extends keyof Operations> = Awaited<ReturnType<Operation
 export type Admin = Operations &
   CommonListeners<'admin'> & {
     readonly events: AdminEvents
+    /** Connects and authenticates. Rejects if no broker can be reached. */
     connect(): Promise<void>
+    /** Closes the connections of this admin client. */
     disconnect(): Promise<void>
+    /** The logger with the admin client's namespace. */
     logger(): Logger
     /** The client of `@millrace/client` behind this object. `disconnect` closes it. */
     native?(): Client
@@ -103,11 +117,15 @@ export type Admin = Operations &
 
 /** A topic to create. What is left out has the default of the brokers. */
 export interface ITopicConfig {
+  /** The name of the new topic. */
   topic: string
+  /** Settings of the topic, such as `cleanup.policy`. The others have the broker's defaults. */
   configEntries?: IResourceConfigEntry[]
+  /** The number of partitions. Default: `num.partitions` of the broker. */
   numPartitions?: number
+  /** The number of brokers that store each partition. Default: `default.replication.factor` of the broker. */
   replicationFactor?: number
-  /** Instead of `numPartitions` and `replicationFactor`. */
+  /** The brokers of each partition. Use it instead of `numPartitions` and `replicationFactor`. */
   replicaAssignment?: ReplicaAssignment[]
 }
 
@@ -119,8 +137,9 @@ export interface ReplicaAssignment {
 
 /** A topic that gets more partitions. */
 export interface ITopicPartitionConfig {
+  /** The topic that gets more partitions. */
   topic: string
-  /** The new total. */
+  /** The number of partitions that the topic has afterwards. */
   count: number
   /** The brokers of each new partition. */
   assignments?: number[][]
@@ -189,6 +208,7 @@ export interface ConfigResource {
 
 /** Selects settings of a resource, by default all. */
 export interface ResourceConfigQuery extends ConfigResource {
+  /** The settings to return. Default: all. */
   configNames?: string[]
 }
 
@@ -197,6 +217,7 @@ export type IResourceConfigEntry = Record<'name' | 'value', string>
 
 /** A resource with all the settings that it shall have. */
 export interface IResourceConfig extends ConfigResource {
+  /** The new settings of the resource. Those that are not named return to their defaults. */
   configEntries: IResourceConfigEntry[]
 }
 
@@ -214,7 +235,11 @@ export interface ConfigEntries extends ConfigSynonyms, Record<'isDefault' | 'isS
   configSynonyms: ConfigSynonyms[]
 }
 
-type Status = { errorCode: number; errorMessage?: string }
+type Status = {
+  errorCode: number
+  /** The broker's explanation of the error, if there is one. */
+  errorMessage?: string
+}
 
 type Throttled = {
   /** Declared but never set, as in kafkajs. */

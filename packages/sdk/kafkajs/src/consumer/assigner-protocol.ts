@@ -8,7 +8,9 @@ export type MemberMetadata = Envelope & { topics: string[] }
 export type MemberAssignment = Envelope & { assignment: Assignment }
 
 export interface ISerializer<Value> {
+  /** Returns the bytes of a value in Kafka's consumer protocol. */
   encode(value: Value): Buffer
+  /** Reads a value from the bytes that a member or its leader has sent. */
   decode(bytes: Buffer): Value | null
 }
 

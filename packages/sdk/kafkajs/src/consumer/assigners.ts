@@ -10,9 +10,9 @@ export type GroupState = { name: string; metadata: Buffer }
 export type Assigner = {
   name: string
   version: number
-  /** Called for each join. */
+  /** Returns the name and the metadata with which this member joins. It is called for each join. */
   protocol(subscription: { topics: string[] }): GroupState
-  /** Called in the leader, with the leader's own topics. */
+  /** Distributes the partitions among the members. It is called in the leader, with the leader's own topics. */
   assign(group: { members: GroupMember[]; topics: string[] }): Promise<GroupMemberAssignment[]>
 }
 

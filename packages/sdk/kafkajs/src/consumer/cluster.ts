@@ -51,25 +51,41 @@ export type ConsumerGroup = { groupId: string; memberId: string; generationId: n
 
 /** What an assigner can find out about the cluster. */
 export type Cluster = {
-  /** Empty for an unknown topic. In `assign`, the topics of all members are known. */
+  /** The cached partitions of a topic, or none if it is unknown. In `assign`, the topics of all members are known. */
   findTopicPartitionMetadata(topic: string): PartitionMetadata[]
+  /** Groups these partitions by the node IDs of their leaders, according to the cached metadata. */
   findLeaderForPartitions(topic: string, partitions: number[]): Record<string, number[]>
+  /** Loads the metadata of a topic, and includes it in later refreshes. */
   addTargetTopic(topic: string): Promise<void>
+  /** Loads the metadata of several topics, and includes them in later refreshes. */
   addMultipleTargetTopics(topics: string[]): Promise<void>
+  /** Requests the metadata of the added topics again. */
   refreshMetadata(): Promise<void>
+  /** Requests the metadata of the added topics again where it is stale. */
   refreshMetadataIfNecessary(): Promise<void>
+  /** Requests the brokers and all topics of the cluster. */
   metadata(): Promise<BrokerMetadata>
+  /** The offset that stands for the start of a partition (-2) or for its end (-1). */
   defaultOffset(options: { fromBeginning: boolean }): number
+  /** Whether the consumer is connected. */
   isConnected(): boolean
+  /** Connects and authenticates, if that has not happened yet. */
   connect(): Promise<void>
-  // The following throw `KafkaJSNotImplemented`.
+  /** Throws `KafkaJSNotImplemented`. Disconnect the consumer instead. */
   disconnect(): Promise<void>
+  /** Throws `KafkaJSNotImplemented`. Use `metadata` instead. */
   getNodeIds(): number[]
+  /** Throws `KafkaJSNotImplemented`. The client manages its connections itself. */
   removeBroker(address: { host: string; port: number }): void
+  /** Throws `KafkaJSNotImplemented`. Use `metadata` instead. */
   findBroker(broker: { nodeId: string }): Promise<Broker>
+  /** Throws `KafkaJSNotImplemented`. Use `describeCluster` of an admin client instead. */
   findControllerBroker(): Promise<Broker>
+  /** Throws `KafkaJSNotImplemented`. An admin client finds coordinators itself. */
   findGroupCoordinator(group: { groupId: string }): Promise<Broker>
+  /** Throws `KafkaJSNotImplemented`. An admin client finds coordinators itself. */
   findGroupCoordinatorMetadata(group: { groupId: string }): Promise<CoordinatorMetadata>
+  /** Throws `KafkaJSNotImplemented`. Use `fetchTopicOffsets` of an admin client instead. */
   fetchTopicsOffset(
     topics: (ByTopic<unknown>[number] & XOR<{ fromBeginning: boolean }, { fromTimestamp: number }>)[],
   ): Promise<TopicOffsets[]>

@@ -9,20 +9,24 @@ import type * as events from './events.ts'
 
 /** Times are milliseconds. */
 export interface ConsumerConfig {
+  /** The name of the consumer group. Its members share the partitions and the committed offsets. */
   groupId: string
-  /** In order of preference. Default: `PartitionAssigners.roundRobin`. */
+  /** The assigners that distribute the partitions, in order of preference. Default: `PartitionAssigners.roundRobin`. */
   partitionAssigners?: PartitionAssigner[]
-  /** Default 30000. */
+  /** The group removes a member that sends no heartbeat for this many milliseconds. Default 30000. */
   sessionTimeout?: number
-  /** How long the group waits for the handlers of this member. Default 60000. */
+  /** How many milliseconds a rebalance waits for the handlers of this member. Default 60000. */
   rebalanceTimeout?: number
-  /** Heartbeats continue while a handler runs. Default 3000. */
+  /** The milliseconds between heartbeats, which continue while a handler runs. Default 3000. */
   heartbeatInterval?: number
-  /** Default 1. */
+  /** How many bytes a broker collects before it responds to a fetch, for at most `maxWaitTimeInMs`. Default 1. */
   minBytes?: number
-  /** Default 10 MiB. */
+  /**
+   * Limits how many bytes are fetched ahead: twice this number, or more if concurrent handlers need it. It also caps
+   * `maxBytesPerPartition`. Default 10 MiB.
+   */
   maxBytes?: number
-  /** Default 1 MiB. */
+  /** The most bytes of one partition in a fetch. A larger batch is still returned whole. Default 1 MiB. */
   maxBytesPerPartition?: number
   /** How long a broker waits for `minBytes`. Default 5000. */
   maxWaitTimeInMs?: number
@@ -32,16 +36,20 @@ export interface ConsumerConfig {
   rackId?: string
   /** Whether `subscribe` may create a missing topic. Default true. */
   allowAutoTopicCreation?: boolean
-  /** Default 300000. */
+  /** After how many milliseconds metadata is refreshed, to find new partitions. Default 300000. */
   metadataMaxAge?: number
   /** A consumer has at most one fetch in flight for each broker, whatever the value. */
   maxInFlightRequests?: number
+  /** How requests are retried before the consumer crashes. It overrides the `retry` of the `Kafka`. */
   retry?: RetryOptions
 }
 
 export type TopicPartition = { topic: string; partition: number }
 export type TopicPartitionOffset = TopicPartition & { offset: string }
-export type TopicPartitionOffsetAndMetadata = TopicPartitionOffset & { metadata?: string | null }
+export type TopicPartitionOffsetAndMetadata = TopicPartitionOffset & {
+  /** Text of your own that the group stores with the offset. Default: none. */
+  metadata?: string | null
+}
 export type OffsetsByTopicPartition = Offsets
 
 type MessageFields = Record<'key' | 'value', Buffer | null> & { offset: string; timestamp: string; attributes: number }
@@ -54,9 +62,11 @@ export type KafkaMessage = RecordBatchEntry | MessageSetEntry
 export type Batch = TopicPartition & {
   messages: KafkaMessage[]
   highWatermark: string
+  /** Whether `messages` is empty. */
   isEmpty(): boolean
+  /** The offset of the first message that the batch was delivered with. */
   firstOffset(): string | null
-  /** Includes transaction markers after the last message. */
+  /** The last offset of the batch, including transaction markers after its last message. */
   lastOffset(): string
   /** The number of offsets after `lastOffset`. */
   offsetLag(): string
@@ -81,6 +91,7 @@ export interface EachBatchPayload extends HandlerControls {
   resolveOffset: (offset: string) => void
   /** Without offsets, commits only if `autoCommitInterval` or `autoCommitThreshold` is reached. */
   commitOffsetsIfNecessary(this: void, offsets?: Offsets): Promise<void>
+  /** The offsets that are resolved but not committed yet, as `commitOffsetsIfNecessary` takes them. */
   uncommittedOffsets: () => OffsetsByTopicPartition
   /** False once the consumer is stopping. */
   isRunning: () => boolean
@@ -94,12 +105,13 @@ export type EachMessageHandler = (payload: EachMessagePayload) => Promise<void>
 export type EachBatchHandler = (payload: EachBatchPayload) => Promise<void>
 
 export type ConsumerRunConfig = {
+  /** Called for each message, in the order of its partition. A message is handled when the promise resolves. */
   eachMessage?: EachMessageHandler
-  /** Ignored if there is an `eachMessage`. */
+  /** Called with the fetched messages of one partition. It is ignored if there is an `eachMessage`. */
   eachBatch?: EachBatchHandler
   /** Whether `eachBatch` has handled all messages when it returns. Default true. */
   eachBatchAutoResolve?: boolean
-  /** Default 1. */
+  /** The number of partitions whose handlers may run at the same time. Default 1. */
   partitionsConsumedConcurrently?: number
   /** Commits after each batch. Default true. */
   autoCommit?: boolean
@@ -109,11 +121,23 @@ export type ConsumerRunConfig = {
   autoCommitThreshold?: number | null
 }
 
-export type ConsumerSubscribeTopics = { topics: (string | RegExp)[]; fromBeginning?: boolean }
-export type ConsumerSubscribeTopic = { topic: string | RegExp; fromBeginning?: boolean }
+export type ConsumerSubscribeTopics = {
+  topics: (string | RegExp)[]
+  /** Whether a partition without a committed offset is read from its start instead of its end. Default false. */
+  fromBeginning?: boolean
+}
+export type ConsumerSubscribeTopic = {
+  topic: string | RegExp
+  /** Whether a partition without a committed offset is read from its start instead of its end. Default false. */
+  fromBeginning?: boolean
+}
 
 /** A whole topic, or some of its partitions. */
-export type TopicSelection = { topic: string; partitions?: number[] }
+export type TopicSelection = {
+  topic: string
+  /** The partitions of the topic to pause or resume. Default: all. */
+  partitions?: number[]
+}
 
 type Name<Key extends keyof events.ConsumerEvents> = events.ConsumerEvents[Key]
 type Listener<Event> = (event: Event) => void
@@ -121,25 +145,34 @@ type Listener<Event> = (event: Event) => void
 /** A member of a consumer group. */
 export type Consumer = {
   readonly events: events.ConsumerEvents
+  /** Connects and authenticates, without joining the group. Rejects if no broker can be reached. */
   connect(): Promise<void>
-  /** Regular expressions are evaluated once, in this call. */
+  /** Adds topics for `run` to read. Regular expressions are evaluated once, in this call. */
   subscribe(subscription: ConsumerSubscribeTopics | ConsumerSubscribeTopic): Promise<void>
-  /** Resolves after the first join, or after the `CRASH` event if that fails. */
+  /**
+   * Joins the group and starts to call the handler. Resolves after the first join, or after the `CRASH` event if that
+   * fails.
+   */
   run(config?: ConsumerRunConfig): Promise<void>
+  /** Stops delivering the messages of these topics or partitions until `resume`. They stay assigned. */
   pause(topics: TopicSelection[]): void
+  /** Delivers the messages of paused topics or partitions again. */
   resume(topics: TopicSelection[]): void
-  /** Lists only assigned partitions. */
+  /** The paused partitions among those that are assigned to this member. */
   paused(): TopicPartitions[]
-  /** Takes effect when the partition is assigned. The offset `-2` is the earliest, and `-1` the latest. */
+  /** Moves the position in a partition, once that is assigned. The offset `-2` is the earliest, and `-1` the latest. */
   seek(position: TopicPartitionOffset): void
-  /** Takes the next offsets to read, and does not move the position. */
+  /** Commits the offsets of the next messages to read. It does not move the position. */
   commitOffsets(offsets: TopicPartitionOffsetAndMetadata[]): Promise<void>
+  /** The state and the members of this consumer's group. */
   describeGroup(): Promise<GroupDescription>
   /** Waits for the handlers, commits and leaves the group. `run` may follow. */
   stop(): Promise<void>
   /** Stops, and closes the connections. */
   disconnect(): Promise<void>
+  /** The logger with the consumer's namespace. */
   logger(): Logger
+  /** Adds a listener for one of `events`, and returns a function that removes it. Its errors are only logged. */
   on(name: Name<'CONNECT' | 'DISCONNECT' | 'STOP'>, listener: Listener<InstrumentationEvent<null>>): () => void
   on(name: Name<'CRASH'>, listener: Listener<events.ConsumerCrashEvent>): () => void
   on(name: Name<'GROUP_JOIN'>, listener: Listener<events.ConsumerGroupJoinEvent>): () => void

@@ -22,15 +22,17 @@ export interface ProducerConfig {
   idempotent?: boolean
   /** Enables `transaction`. */
   transactionalId?: string
-  /** Default 60000. */
+  /** The cluster aborts a transaction that is open for more than this many milliseconds. Default 60000. */
   transactionTimeout?: number
-  /** Default true. */
+  /** Whether a send may create a missing topic, if the cluster allows that. Default true. */
   allowAutoTopicCreation?: boolean
-  /** Default 300000. */
+  /** After how many milliseconds metadata is refreshed, to find new partitions. Default 300000. */
   metadataMaxAge?: number
-  /** For each broker. The order of messages is kept with any number. */
+  /** The maximum number of requests in flight to each broker. The order of messages is kept with any number. */
   maxInFlightRequests?: number
+  /** Creates the function that chooses the partition of a message. Default `Partitioners.DefaultPartitioner`. */
   createPartitioner?: ICustomPartitioner
+  /** How sends are retried. It overrides the `retry` of the `Kafka`. */
   retry?: RetryOptions
 }
 
@@ -38,6 +40,7 @@ export interface ProducerConfig {
 export interface SendSettings {
   /** Who must have the messages: all in-sync replicas (-1, the default), the leader (1), or nobody (0). */
   acks?: number
+  /** The codec that compresses the messages. Default `CompressionTypes.None`. */
   compression?: CompressionTypes
   /** How long the broker may wait for replicas. Default 30000 ms. */
   timeout?: number
@@ -51,6 +54,7 @@ export interface TopicMessages {
 export interface ProducerRecord extends TopicMessages, SendSettings {}
 
 export interface ProducerBatch extends SendSettings {
+  /** The messages to send, grouped by their topics. */
   topicMessages?: TopicMessages[]
 }
 
@@ -61,7 +65,12 @@ export type RecordMetadata = { topicName: string; partition: number; errorCode: 
 
 /** Messages are written to each partition in the order of the calls. Concurrent calls share requests. */
 export type Sender = {
+  /**
+   * Sends messages to a topic. Resolves with a result for each partition when they are acknowledged according to
+   * `acks`. If it rejects, some of the messages may have been written.
+   */
   send(record: ProducerRecord): Promise<RecordMetadata[]>
+  /** Sends messages to several topics, as `send` does to one. */
   sendBatch(batch: ProducerBatch): Promise<RecordMetadata[]>
 }
 
@@ -70,7 +79,9 @@ export type Transaction = Sender & {
   sendOffsets(offsets: { consumerGroupId: string } & Offsets): Promise<void>
   /** Waits for all messages. If one was not written, it aborts the transaction and rejects. */
   commit(): Promise<void>
+  /** Aborts the transaction. Consumers skip its messages, unless they have `readUncommitted`. */
   abort(): Promise<void>
+  /** Whether the transaction is still open. */
   isActive(): boolean
 }
 
@@ -78,12 +89,15 @@ export type ProducerEvents = CommonEvents<'producer'>
 
 export interface Producer extends Sender, CommonListeners<'producer'> {
   readonly events: ProducerEvents
+  /** Connects and authenticates. Call it before the first send. Rejects if no broker can be reached. */
   connect(): Promise<void>
   /** Waits up to 30 s for the results of earlier sends, and aborts an open transaction. */
   disconnect(): Promise<void>
   /** Begins a transaction. Only one can be open. */
   transaction(): Promise<Transaction>
+  /** Whether the producer was created with `idempotent`. */
   isIdempotent(): boolean
+  /** The logger with the producer's namespace. */
   logger(): Logger
   /** The client behind this object. `disconnect` closes it. Always present, but declared optional so that test doubles need not have it. */
   native?(): Client

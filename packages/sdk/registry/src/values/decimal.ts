@@ -18,13 +18,13 @@ export class Decimal {
   /** Whether it is displayed in quotes. Avro decimals are, so that JSON parsers do not round them. */
   readonly isQuoted: boolean
 
-  /** `text` must be a JSON number. Use `parse` for other strings. */
+  /** Creates a decimal from a JSON number; use `parse` for other strings. With `isQuoted`, its JSON is a string. */
   constructor(text: string, { isQuoted = false }: { readonly isQuoted?: boolean } = {}) {
     this.text = text
     this.isQuoted = isQuoted
   }
 
-  /** Also reads `+1`, `007`, `.5` and `5.`. Null for a string that is not a number. */
+  /** Parses a number, also in the forms `+1`, `007`, `.5` and `5.`. Returns null for any other string. */
   static parse(text: string): Decimal | null {
     const [, sign, whole = '', fraction = '', exponent] = NUMBER.exec(text) ?? []
     if (whole === '' && fraction === '') return null
@@ -81,10 +81,12 @@ export class Decimal {
     return Number(this.text)
   }
 
+  /** The number as it was written, with all its digits. */
   toString(): string {
     return this.text
   }
 
+  /** Lets `JSON.stringify` write all digits: as a string if `isQuoted` is set, and otherwise as a number. */
   toJSON(): unknown {
     return this.isQuoted ? this.text : rawJson(this.text)
   }

@@ -21,15 +21,17 @@ export class Instant {
     return nanos === null ? null : new Instant(nanos, text)
   }
 
-  /** Negative if this is the earlier one. */
+  /** Returns a negative number if this time is earlier than the other, 0 if it is equal, and else a positive one. */
   compare({ nanos }: Instant): number {
     return Number(this.nanos > nanos) - Number(this.nanos < nanos)
   }
 
+  /** The time as ISO 8601 text, with its full precision. */
   toString(): string {
     return this.text
   }
 
+  /** Lets `JSON.stringify` write the text of `toString`. */
   toJSON(): string {
     return this.text
   }

@@ -7,7 +7,13 @@ export async function loadClusterFile(path: string, options: LoadOptions = {}): 
   return (await import('./file/load.ts')).load(path, options)
 }
 
-/** Compares a file with a cluster, and has the cluster validate the changes. Changes nothing. */
+/**
+ * Compares a file with a cluster, and has the cluster validate the changes. Changes nothing.
+ *
+ * @example
+ * const { changes } = await planCluster('cluster.yaml', { connection: { bootstrap: ['127.0.0.1:9092'] } })
+ * for (const { action, kind, name } of changes) console.log(action, kind, name)
+ */
 export async function planCluster(file: string | ClusterFile, options: PlanOptions): Promise<ClusterPlan> {
   return (await import('./reconcile.ts')).plan(await toClusterFile(file), options)
 }

@@ -62,6 +62,7 @@ export type ConnectRequest = (request: {
 
 /** How to reach a cluster and its services. */
 export interface TargetOptions {
+  /** The addresses of the cluster and the credentials for it, as for `createClient`. */
   readonly connection: ConnectionOptions
   /** The schema registry. With only a URL, it is accessed as the user of `connection`. */
   readonly registry?: string | RegistryConnection | undefined
@@ -81,6 +82,7 @@ export interface PlanOptions extends TargetOptions {
 
 /** Options of `applyCluster`. */
 export interface ApplyOptions extends PlanOptions {
+  /** The risks that you accept. If the plan has another one, the call rejects and changes nothing. Default: none. */
   readonly allow?: readonly RiskType[] | undefined
   /** Limits the copying of new replicas, in bytes per second and broker. */
   readonly throttle?: number | undefined

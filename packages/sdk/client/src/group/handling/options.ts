@@ -35,7 +35,7 @@ export interface RetryOptions {
   readonly attempts?: number
   /** The backoff after the first attempt. It doubles after each further one, with up to 20 % jitter. Default 1 s. */
   readonly delayMs?: number
-  /** Default 1 minute. */
+  /** The limit of the growing backoff between two attempts, in milliseconds. Default 1 minute. */
   readonly maxDelayMs?: number
   /**
    * Instead of the other options: the wait before each further attempt, such as `['10s', '5m', '1h']`. The record waits in the cluster, so it holds no

@@ -29,7 +29,10 @@ export interface Assignor {
   readonly name: string
   /** The bytes to join with, requested for every join. Default: a subscription of Kafka's consumer protocol. */
   metadata?(topics: readonly string[]): Uint8Array
-  /** Called in the leader. An error stops the consumer, unless it is `retriable`. */
+  /**
+   * Distributes the partitions among the members. It is called in the group's leader. An error stops the consumer,
+   * unless it is `retriable`.
+   */
   assign(input: AssignorInput): AssignorResult | Promise<AssignorResult>
 }
 

@@ -24,13 +24,17 @@ export interface Secret extends Located {
 export type Settings<T = string> = ReadonlyMap<string, Located & { readonly value: T | null }>
 
 export interface TopicSpec extends Located {
+  /** The number of partitions, if the file declares it. */
   readonly partitions?: number
+  /** The number of replicas of each partition, if the file declares it. */
   readonly replicationFactor?: number
+  /** The topic settings that the file declares. */
   readonly configs?: Settings
 }
 
 export interface UserSpec extends Located {
   readonly password: Secret
+  /** The SCRAM mechanisms for which the user gets a credential. */
   readonly mechanisms?: readonly ScramMechanism[]
 }
 
@@ -45,8 +49,11 @@ export interface QuotaSpec extends Located {
 
 export interface ReferenceSpec extends Located {
   readonly name: string
+  /** The subject under which the referenced schema is registered. */
   readonly subject?: string
+  /** The version of that subject in the registry. */
   readonly version?: number
+  /** Selects the schema by its position among those that the file lists for the subject, instead of by `version`. */
   readonly entry?: number
 }
 
@@ -58,6 +65,7 @@ export interface VersionSpec extends Located {
 }
 
 export interface SubjectSpec extends Located {
+  /** The compatibility level of the subject, if the file declares it. */
   readonly compatibility?: CompatibilityLevel | undefined
   /** The oldest first. */
   readonly versions: readonly VersionSpec[]
