@@ -72,6 +72,7 @@ export class IoQueues<Request extends IoRequest> {
   #bytes = 0
   /** The most bytes in flight since the last commit began. A call that begins just after it may still overtake it. */
   #commitLoadBytes = 0
+  #isCommitUrgent = true
   #sharedThreads = MAX_THREADS - IO_CLASSES.length
 
   /** Whether `adapt` could change the window. */
@@ -82,6 +83,11 @@ export class IoQueues<Request extends IoRequest> {
   /** A class that is behind gets its weight once more for each unit of debt. */
   setDebt(ioClass: IoClass, debt: number): void {
     this.#queue(ioClass).weight = CLASSES[ioClass].weight * (1 + Math.min(Math.max(debt, 0), MAX_DEBT))
+  }
+
+  /** Says whether the window should shrink if the next commit is slow. */
+  expectCommit(isUrgent: boolean): void {
+    this.#isCommitUrgent = isUrgent
   }
 
   /** Returns how many of these bytes a class may have in flight. The window may grow if that is not all. */
@@ -158,7 +164,8 @@ export class IoQueues<Request extends IoRequest> {
     let callAgeUs = 0
     for (const { request, beganUs, bytes } of this.#running) {
       if (bytes > 0) callAgeUs = Math.max(callAgeUs, nowUs - beganUs)
-      if (request.ioClass === 'commit' && window.isLoaded(this.#commitLoadBytes)) commitAgeUs = nowUs - beganUs
+      if (request.ioClass === 'commit' && this.#isCommitUrgent && window.isLoaded(this.#commitLoadBytes))
+        commitAgeUs = nowUs - beganUs
     }
     window.adapt(nowUs, { commitAgeUs, callAgeUs })
     // The steps become rare while the disk hangs.

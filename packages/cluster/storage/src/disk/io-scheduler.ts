@@ -17,7 +17,7 @@ export class IoScheduler {
   readonly watchdog: DiskWatchdog
   readonly #queues = new IoQueues<ScheduledCall<unknown>>()
   /** Callers size their calls by the shares of their classes. */
-  readonly shares: Pick<IoQueues<IoRequest>, 'fit' | 'piece' | 'setDebt'> = this.#queues
+  readonly shares: Pick<IoQueues<IoRequest>, 'fit' | 'piece' | 'setDebt' | 'expectCommit'> = this.#queues
   #timer: Timer | null = null
   #isCompleting = false
   #isEnded = false

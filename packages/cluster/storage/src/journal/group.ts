@@ -1,4 +1,4 @@
-import type { Done } from '@millrace/base'
+import { type Done, LIMITS } from '@millrace/base'
 import type { Generation } from '../types.ts'
 import type { Slab } from '../segment/tail-cache.ts'
 import { encodeGroupHeader, type GroupHeader, headerBytes, type JournalEntry, paddedBytes } from './format.ts'
@@ -63,6 +63,11 @@ export function groupCount(
   const extended = Math.min(waiting.length, count + COMPLETING_ENTRIES)
   while (count < extended && waiting[count - 1]?.entry.isIncomplete === true) count++
   return count
+}
+
+/** The producers of such appends need a low latency, and those of large ones need bandwidth. */
+export function isSmallAppend({ bytes }: PendingEntry): boolean {
+  return bytes > 0 && bytes < LIMITS.largeAppendBytes
 }
 
 /** Encodes the header into `into`, which must not change until the group is on disk. */

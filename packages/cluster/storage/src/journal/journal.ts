@@ -22,6 +22,7 @@ import {
   COMPLETING_ENTRIES,
   encodeGroup,
   type Group,
+  isSmallAppend,
   NO_PAYLOAD,
   type JournaledLog,
   type PendingEntry,
@@ -322,6 +323,8 @@ export class Journal {
     const { file, at, growth } = position
     const size = file.size
     const used = group.parts.reduce((sum, part) => sum + part.length, 0)
+    // A write that extends the file is slow with any window.
+    this.options.io.shares.expectCommit(growth === 0 && group.entries.some(isSmallAppend))
     file.writeAt(at, [...group.parts, ZEROS.subarray(0, group.bytes - used + growth)], (error) => {
       // After any other error it is unknown what is on disk, and a retry could succeed without writing the data.
       if (error?.code === 'ENOSPC') return this.retryLater(group, error)
