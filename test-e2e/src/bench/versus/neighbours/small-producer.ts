@@ -8,6 +8,8 @@ export type ProducerCommand = { readonly name: 'warm-up' | 'start' | 'stop'; rea
 const INTERVAL_MS = 10
 const WARM_UP_MS = 3000
 const VALUE = 'v'.repeat(100)
+/** This gives two journal files their full size, as the small records alone would after three minutes. */
+const FILL = { bytes: 64 * 2 ** 20, value: 'v'.repeat(90_000) }
 
 const producer = createClient({ bootstrap: process.argv.slice(2) }).producer({ lingerMs: 0 })
 const sends: Promise<number>[] = []
@@ -19,12 +21,17 @@ async function timeSend(topic: string): Promise<number> {
   return performance.now() - startMs
 }
 
+async function warmUp(topic: string): Promise<void> {
+  for (let sent = 0; sent < FILL.bytes; sent += FILL.value.length) await producer.send({ topic, value: FILL.value })
+  for (const endMs = performance.now() + WARM_UP_MS; performance.now() < endMs;) await timeSend(topic)
+}
+
 async function run({ name, topic }: ProducerCommand): Promise<readonly number[]> {
   clearInterval(timer)
   if (name === 'stop') return Promise.all([...sends.splice(0), timeSend(topic)])
   // A send does not wait for the previous one, so a stall counts for every record that it delays.
   if (name === 'start') timer = setInterval(() => sends.push(timeSend(topic)), INTERVAL_MS)
-  else for (const endMs = performance.now() + WARM_UP_MS; performance.now() < endMs;) await timeSend(topic)
+  else await warmUp(topic)
   return []
 }
 
