@@ -1,8 +1,17 @@
 import { type PeerStream, runInTurns, type Timer, type World } from '@millrace/base'
-import type { Properties } from '@millrace/settings'
-import { createControllerMachine, hasSplitDecisions, LeaderlessReport, shareMemory } from '@millrace/metadata'
+import { type Properties, brokerConfigValue, parseBoolean } from '@millrace/settings'
+import {
+  createControllerMachine,
+  hasSplitDecisions,
+  LeaderlessReport,
+  shareMemory,
+  metadataLevel,
+  NEWEST_LEVEL,
+  nodesBelow,
+  supports,
+} from '@millrace/metadata'
 import type { ClusterImage, ControllerMachine, ImageChanges } from '@millrace/metadata'
-import { DIVIDED_DECISIONS_SINCE, type Hello } from '@millrace/rpc'
+import { type Hello } from '@millrace/rpc'
 import { Admin } from './admin/admin.ts'
 import { outdatedNodes } from './admin/outdated-nodes.ts'
 import { Balancing } from './balancing.ts'
@@ -60,10 +69,11 @@ export class ActiveController {
       machine,
       index: committed.index,
       rejected: deps.rejected,
-      // The level rises without an operator and cannot be lowered, so an absent controller counts as an older one.
+      // Split decisions begin without an operator and never end, so an absent controller counts as an older one.
       hasOlderNodes: () =>
-        !hasSplitDecisions(image) &&
-        (quorum.absentControllers.length > 0 || outdatedNodes({ quorum, image }, DIVIDED_DECISIONS_SINCE).length > 0),
+        !supports(metadataLevel(image), 'splitDecisions') &&
+        ([...quorum.controllerLevels.values()].includes(null) ||
+          outdatedNodes({ quorum, image }, 'splitDecisions').length > 0),
     })
     this.balance = new LeaderBalance({ world, machine, proposals: this.proposals, properties })
     this.liveness = new Liveness(world, deps.liveness, {
@@ -95,8 +105,18 @@ export class ActiveController {
     })
   }
 
+  /** The metadata with the decisions that are not committed yet. */
+  get image(): ClusterImage {
+    return this.machine.image
+  }
+
   start(): void {
-    this.proposals.submit({ kind: 'formCluster', clusterId: this.deps.clusterId }, () => {})
+    const { clusterId, properties, quorum } = this.deps
+    // A new cluster is created by all its voters, and must not exclude one of them.
+    const isFinalized =
+      parseBoolean(brokerConfigValue(properties, 'finalize.new.cluster')) &&
+      nodesBelow(this.image, quorum.controllerLevels, NEWEST_LEVEL).length === 0
+    this.proposals.submit({ kind: 'formCluster', clusterId, isFinalized }, () => {})
     this.liveness.start(this.deps.previousLeader)
     this.leaderless.start()
     this.balance.start()

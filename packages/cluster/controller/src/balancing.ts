@@ -1,7 +1,6 @@
 import { RateLimitedLog, type Timer, type World } from '@millrace/base'
 import { type BalancerProgress, balancerSettings, balancerState, type BalancerStatus } from '@millrace/metadata'
 import type { ClusterImage, ResponseOf } from '@millrace/metadata'
-import { BALANCER_SINCE } from '@millrace/rpc'
 import { brokerConfigValue, parseBoolean, type Properties } from '@millrace/settings'
 import type { Proposals } from './proposals.ts'
 
@@ -60,7 +59,7 @@ export class Balancing {
   private step(): void {
     const { world, proposals, nodeId, image } = this.deps
     const times = { nowMs: world.clock.monotonicUs() / 1000, wallMs: world.clock.wallMs() }
-    const request = { ...times, progress: this.progress, controller: nodeId, oldestProtocol: BALANCER_SINCE }
+    const request = { ...times, progress: this.progress, controller: nodeId }
     proposals.submit({ kind: 'balanceReplicas', ...request }, (response) => {
       if (this.isEnded) return
       if (response === null) return this.schedule(IDLE_US)

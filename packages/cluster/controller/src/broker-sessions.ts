@@ -1,7 +1,7 @@
 import { ErrorCode, errorName } from '@millrace/base'
 import type { PeerStream, World } from '@millrace/base'
 import { type ControllerMachine, findPeerEndpoint, type ResponseOf } from '@millrace/metadata'
-import { type BrokerFrame, DIRECTORY_MOVES_SINCE, type Hello, type Register } from '@millrace/rpc'
+import { type BrokerFrame, type Hello, type Register } from '@millrace/rpc'
 import type { Admin } from './admin/admin.ts'
 import { outdatedNodes } from './admin/outdated-nodes.ts'
 import { BrokerSession, refusal } from './broker-session.ts'
@@ -322,7 +322,7 @@ export class BrokerSessions implements SessionHandler {
     const controllers = flatAddresses(this.deps.quorum.controllers)
     const clocks = this.deps.clocks.reportTo(session, this.deps.machine.image)
     const { quorum, machine } = this.deps
-    const assignsDirectories = outdatedNodes({ quorum, image: machine.image }, DIRECTORY_MOVES_SINCE).length === 0
+    const assignsDirectories = outdatedNodes({ quorum, image: machine.image }, 'directoryMoves').length === 0
     // After a pause a broker takes this reply as proof that its epoch is still valid. So metadata that ended the epoch must arrive first.
     session.feed.pump()
     session.send({

@@ -1,22 +1,23 @@
 import { assert, ErrorCode } from '@millrace/base'
 import type { Accepted, Done, Lane, PeerHandler, PeerStream, Refusal, Steps, Uuid, World } from '@millrace/base'
 import type { Properties } from '@millrace/settings'
-import { applyCost, type ClusterImage, hasSplitDecisions, type ImageChanges } from '@millrace/metadata'
-import type { RaftView } from '@millrace/raft'
 import {
-  CONTROLLERS_LEARNED_SINCE,
-  ControllerFrame,
-  Hello,
-  OLDEST_PROTOCOL_VERSION,
-  PROTOCOL_VERSION,
-} from '@millrace/rpc'
+  applyCost,
+  type ClusterImage,
+  hasSplitDecisions,
+  type ImageChanges,
+  metadataLevel,
+  supports,
+} from '@millrace/metadata'
+import type { RaftView } from '@millrace/raft'
+import { ControllerFrame, Hello, OLDEST_PROTOCOL_VERSION, PROTOCOL_VERSION } from '@millrace/rpc'
 import { ActiveController } from './active-controller.ts'
 import { CommittedMetadata } from './committed-metadata.ts'
 import type { LivenessConfig } from './liveness.ts'
 import { createQuorum } from './quorum/quorum.ts'
 import type { Leadership, Quorum, QuorumConfig, QuorumListener, QuorumStatus, VoterAddress } from './quorum/types.ts'
 import { flatAddresses } from './quorum/voters-codec.ts'
-import { oldestReader, unreadableRefusal } from './readable-metadata.ts'
+import { unreadableRefusal } from './readable-metadata.ts'
 
 /** The settings of a controller. */
 export interface ControllerConfig {
@@ -31,6 +32,8 @@ export interface ControllerConfig {
   readonly takeoverMs?: number
   /** The cluster id is known now and must be written into the node's directories. Called again with the same id after a restart. */
   readonly clusterFormed: (clusterId: Uuid) => void
+  /** Is called when this node has applied the finalization of its cluster, and again after each restart. */
+  readonly finalized?: () => void
 }
 
 export type QuorumFactory = (world: World, config: QuorumConfig, listener: QuorumListener) => Quorum
@@ -88,13 +91,16 @@ class ControllerNode implements Controller, QuorumListener {
   private leadershipState: Leadership = { kind: 'other', term: 0, leader: null }
   /** The last leader that this node knows of. During an election there is none. */
   private previousLeader: number | null = null
+  private reportedLevel: number | null = null
   private stopped = false
 
   constructor(world: World, config: ControllerConfig, makeQuorum: QuorumFactory) {
     this.world = world
     this.config = config
     this.state = new CommittedMetadata(world)
-    this.quorum = makeQuorum(world, { ...config.quorum, oldestReader: () => oldestReader(this.state.image) }, this)
+    // An entry that raises the level must not be sent to an older controller, even before it is committed.
+    const oldestReader = (): number => metadataLevel(this.activeController?.image ?? this.state.image)
+    this.quorum = makeQuorum(world, { ...config.quorum, oldestReader }, this)
   }
 
   get image(): ClusterImage {
@@ -146,7 +152,7 @@ class ControllerNode implements Controller, QuorumListener {
   }
 
   private versionProblem({ version }: Hello): ControllerFrame | null {
-    if (version < CONTROLLERS_LEARNED_SINCE && this.quorum.hasChangedVoters) return OUTDATED
+    if (!supports(version, 'voterChanges') && this.quorum.hasChangedVoters) return OUTDATED
     return unreadableRefusal(this.state.image, version)
   }
 
@@ -171,6 +177,7 @@ class ControllerNode implements Controller, QuorumListener {
     if (changes === null) return 0
     if (!wasSplit && hasSplitDecisions(this.state.image))
       this.world.log.info({ index }, 'the metadata has switched to the format for large clusters')
+    this.reportFinalization()
     this.activeController?.committed(index, changes)
     return applyCost(payload, changes)
   }
@@ -181,6 +188,14 @@ class ControllerNode implements Controller, QuorumListener {
     } catch (error) {
       this.cannotApply(error)
     }
+    this.reportFinalization()
+  }
+
+  private reportFinalization(): void {
+    const { finalizedLevel } = this.state.image
+    if (finalizedLevel === this.reportedLevel) return
+    this.reportedLevel = finalizedLevel
+    this.config.finalized?.()
   }
 
   takeSnapshot(): Iterable<Uint8Array> {

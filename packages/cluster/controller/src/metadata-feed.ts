@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib'
 import { LIMITS, type Logger, type PeerStream } from '@millrace/base'
-import { COMPRESSED_METADATA_SINCE, type Register, withoutCompression } from '@millrace/rpc'
+import { type Register, withoutCompression } from '@millrace/rpc'
+import { supports } from '@millrace/metadata'
 import type { CommittedMetadata } from './committed-metadata.ts'
 import type { History } from './history.ts'
 import type { Quorum } from './quorum/types.ts'
@@ -42,7 +43,7 @@ export class MetadataFeed {
 
   /** The broker has the state at `appliedIndex`; if that is negative, it has none. */
   start({ appliedIndex, version }: Register): void {
-    this.readsCompressed = version >= COMPRESSED_METADATA_SINCE
+    this.readsCompressed = supports(version, 'compressedMetadata')
     // The snapshot of another controller may end at a later entry without records.
     const known = appliedIndex >= 0 && appliedIndex <= this.committed.index
     this.sent = known ? appliedIndex : -1

@@ -1,5 +1,5 @@
 import { type ControllerMachine, brokerTierLocation } from '@millrace/metadata'
-import { type BrokerFrame, TIERED_STORAGE_SINCE } from '@millrace/rpc'
+import { type BrokerFrame } from '@millrace/rpc'
 import { outdatedNodes } from './admin/outdated-nodes.ts'
 import type { BrokerSession } from './broker-session.ts'
 import type { Proposals } from './proposals.ts'
@@ -20,7 +20,7 @@ export function locateTier({ quorum, machine: { image }, proposals }: TierDeps, 
   if (brokerTierLocation(image, brokerId) === location && (location === '' || location === image.tierLocation)) return
   proposals.enqueue(() => {
     if (image.brokers.get(brokerId)?.incarnationId !== session.incarnationId) return
-    const outdated = outdatedNodes({ quorum, image }, TIERED_STORAGE_SINCE)
+    const outdated = outdatedNodes({ quorum, image }, 'tieredStorage')
     proposals.submit({ kind: 'locateTier', brokerId, location, outdatedNodes: outdated }, () => {})
   })
 }

@@ -37,7 +37,8 @@ export class Cluster {
           heartbeatMs: 100,
           snapshotMaxBytes: 1,
         },
-        properties: new Map(Object.entries(properties)),
+        // The fake brokers are of the first release, unless a test gives them another version.
+        properties: new Map(Object.entries({ 'finalize.new.cluster': 'false', ...properties })),
         sessionTimeoutMs: 9000,
         clusterFormed: (id) => this.formed.push(id),
       },

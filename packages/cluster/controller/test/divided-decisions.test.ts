@@ -334,7 +334,7 @@ describe('nodes of an older release', () => {
     cluster.time.pass(20)
     expect(old.last('registrationRefused')).toMatchObject({
       retriable: false,
-      message: expect.stringContaining('the format for large clusters: upgrade it'),
+      message: expect.stringContaining('level 4, and the node supports only level 3: upgrade it'),
     })
     expect(cluster.controller.image.brokers.has(4)).toBe(false)
   })

@@ -44,8 +44,10 @@ export class FakeQuorum implements Quorum {
     return { host: 'c', port: 9 }
   }
 
-  controllersOlderThan(): readonly number[] {
-    return this.outdated
+  get controllerLevels(): ReadonlyMap<number, number | null> {
+    return new Map(
+      [...this.outdated, ...this.absentControllers].map((id) => [id, this.outdated.includes(id) ? 1 : null]),
+    )
   }
 
   changeVoters(): void {

@@ -1,7 +1,7 @@
 import { runSteps, concatBytes, overrideLimits } from '@millrace/base'
 import { IncrementalAlterConfigsApi } from '@millrace/protocol'
-import { COMPRESSED_METADATA_SINCE } from '@millrace/rpc'
 import { describe, expect, test } from 'vitest'
+import { levelOfFeature } from '@millrace/metadata'
 import type { QuorumListener } from '../src/index.ts'
 import { Cluster } from './cluster.ts'
 import type { FakeBroker } from './cluster.ts'
@@ -67,8 +67,8 @@ describe('the metadata sent to a broker', () => {
   test('is compressed, except for a broker of an earlier release', () => {
     const { cluster, brokers } = Cluster.led([1])
     brokers[0]?.createTopic('in-snapshot', many(1, 500))
-    const older = cluster.broker(2).join({ version: COMPRESSED_METADATA_SINCE - 1 })
-    const newer = cluster.broker(3).join({ version: COMPRESSED_METADATA_SINCE })
+    const older = cluster.broker(2).join({ version: levelOfFeature('compressedMetadata') - 1 })
+    const newer = cluster.broker(3).join({ version: levelOfFeature('compressedMetadata') })
     brokers[0]?.createTopic('in-entry', many(1, 500))
     const sizes = (broker: FakeBroker): number[] =>
       [broker.last('snapshot')?.data, broker.last('records')?.entries.at(-1)?.payload].map(

@@ -1,12 +1,12 @@
 import { ErrorCode, SHARE_STATE_TOPIC } from '@millrace/base'
 import { CreateTopicsApi } from '@millrace/protocol'
-import { SHARE_GROUPS_SINCE } from '@millrace/rpc'
 import { expect, test } from 'vitest'
+import { levelOfFeature } from '@millrace/metadata'
 import { Cluster } from './cluster.ts'
 
 test.each([
-  [SHARE_GROUPS_SINCE - 1, { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: /upgrade 1,/ }],
-  [SHARE_GROUPS_SINCE, { errorCode: ErrorCode.NONE, errorMessage: /^$/ }],
+  [levelOfFeature('shareGroups') - 1, { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: /upgrade 1,/ }],
+  [levelOfFeature('shareGroups'), { errorCode: ErrorCode.NONE, errorMessage: /^$/ }],
 ])('the state topic of share groups needs all nodes upgraded (protocol %d)', (version, expected) => {
   const { cluster } = Cluster.led()
   const broker = cluster.broker(1).join({ version })

@@ -145,7 +145,10 @@ export class Node extends SimpleBroker {
           heartbeatMs: 40,
           snapshotMaxBytes,
         },
-        properties: new Map([['min.insync.replicas', '2']]),
+        properties: new Map([
+          ['min.insync.replicas', '2'],
+          ['finalize.new.cluster', 'false'],
+        ]),
         sessionTimeoutMs: 3000,
         clusterFormed: (clusterId) => (kept.clusterId = clusterId),
       },

@@ -1,8 +1,8 @@
-import type { Uuid } from '@millrace/base'
+import { getOrInsert, type Uuid } from '@millrace/base'
 import { AclTable, quotaKey } from '@millrace/security'
 import type { ClientQuota, QuotaEntity, QuotaName, ScramCredential, ScramMechanism } from '@millrace/security'
 import type { BrokerImage, ClusterImage, ConfigResource, PartitionImage, TopicImage } from '@millrace/metadata'
-import type { PartitionCondition, PartitionSet, TierHead } from '@millrace/metadata'
+import type { PartitionCondition, PartitionSet, TableName, TableRows, TierHead } from '@millrace/metadata'
 
 const NO_SETTINGS: ReadonlyMap<string, string> = new Map()
 
@@ -21,6 +21,7 @@ export class FakeImage implements ClusterImage {
   readonly brokers = new Map<number, BrokerImage>()
   readonly topics = new Map<Uuid, TopicImage>()
   readonly features = new Map<string, number>()
+  readonly finalizedLevel = null
   readonly nextProducerId = 0
   readonly acls = new AclTable()
   readonly scramUsers = new Map<string, Map<ScramMechanism, ScramCredential>>()
@@ -32,6 +33,11 @@ export class FakeImage implements ClusterImage {
   readonly deletedTieredTopics = new Map<Uuid, string>()
   tierHead = (_topicId: Uuid, _partition: number): TierHead | null => null
   private readonly settings = new Map<string, Map<string, string>>()
+  private readonly tables = new Map<TableName, Map<string, unknown>>()
+
+  table<N extends TableName>(name: N): Map<string, TableRows[N]> {
+    return getOrInsert(this.tables, name, () => new Map()) as Map<string, TableRows[N]>
+  }
 
   addBroker(id: number, change: Partial<BrokerImage> = {}): void {
     this.brokers.set(id, {

@@ -4,7 +4,6 @@ import type { MachineContext } from './context.ts'
 import { succeeded } from './outcome.ts'
 import type { MetadataRecord } from './records.ts'
 import type { Decision, Outcome, RequestOf, ResponseOf } from './requests.ts'
-import { withSecurityLevel } from './metadata-level.ts'
 import { aclRecord } from './security-state.ts'
 
 /** The maximum length of a principal, host or resource name. */
@@ -21,7 +20,7 @@ export function createAcls(
     if (!state.acls.has(acl)) records.push(aclRecord(acl))
     return succeeded
   })
-  return { records: withSecurityLevel(state, records), response }
+  return { records, response }
 }
 
 function aclProblem({ resourceType, resourceName, principal, host }: Acl): string | null {

@@ -1,6 +1,7 @@
 import type { Uuid } from '@millrace/base'
 import type { ClusterImage, ConfigResource, ImageChanges, PartitionImage, TopicImage } from './image.ts'
 import { partitionKey } from './image.ts'
+import type { TableName } from './table-records.ts'
 
 /** Without its state: a thousand states would outlive the young generation, and make full garbage collections frequent. */
 type Changed = Pick<PartitionImage, 'topicId' | 'partition'>
@@ -13,6 +14,7 @@ export class ChangeCollector {
   private readonly deleted: TopicImage[] = []
   private readonly brokers = new Set<number>()
   private readonly configs = new Map<string, ConfigResource>()
+  private readonly tables = new Set<TableName>()
 
   topicCreated(id: Uuid): void {
     this.created.add(id)
@@ -41,6 +43,10 @@ export class ChangeCollector {
     this.configs.set(`${resource.kind}/${resource.name}`, resource)
   }
 
+  table(name: TableName): void {
+    this.tables.add(name)
+  }
+
   asOf(image: ClusterImage): ImageChanges {
     return {
       all: false,
@@ -49,6 +55,7 @@ export class ChangeCollector {
       deletedTopics: this.deleted,
       brokers: [...this.brokers],
       configs: [...this.configs.values()],
+      ...(this.tables.size > 0 && { tables: [...this.tables] }),
     }
   }
 

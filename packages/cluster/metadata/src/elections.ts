@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import type { PartitionImage } from './image.ts'
 import type { MachineContext } from './context.ts'
-import { hasSplitDecisions } from './metadata-level.ts'
+import { hasSplitDecisions } from './levels.ts'
 import { isFirstMention, succeeded } from './outcome.ts'
 import type { SplitDecision } from './split-decision.ts'
 import type { MetadataRecord, RecordValue } from './records.ts'

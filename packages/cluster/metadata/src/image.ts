@@ -1,5 +1,6 @@
 import { type Uuid, ZERO_UUID } from '@millrace/base'
 import type { Acls, ClientQuota, ScramCredential, ScramCredentials, ScramMechanism } from '@millrace/security'
+import type { TableName, TableRows } from './table-records.ts'
 import type { TierHead } from './tier-head.ts'
 
 /** Kafka's reserved directory id for a replica without a log directory (KIP-858). */
@@ -111,7 +112,7 @@ export interface BrokerImage {
    */
   readonly offlineDirectories: readonly OfflineDirectory[]
   readonly flushMode: 'fsync' | 'pagecache'
-  /** The version of the inter-node protocol. */
+  /** The version of the inter-node protocol, which is the newest metadata level that the broker supports. */
   readonly protocolVersion: number
   readonly fenced: boolean
   readonly shuttingDown: boolean
@@ -143,6 +144,8 @@ export interface ImageChanges {
   readonly deletedTopics: readonly TopicImage[]
   readonly brokers: readonly number[]
   readonly configs: readonly ConfigResource[]
+  /** The tables with changed rows, if there are any. */
+  readonly tables?: readonly TableName[]
 }
 
 /** The state of the cluster after one committed log entry. Read-only. */
@@ -155,6 +158,8 @@ export interface ClusterImage extends ScramCredentials {
   readonly brokers: ReadonlyMap<number, BrokerImage>
   /** By id, in the order of creation. Loading a snapshot replaces the map. */
   readonly topics: ReadonlyMap<Uuid, TopicImage>
+  /** The metadata level to which the cluster was finalized, or null if it never was. */
+  readonly finalizedLevel: number | null
   /** The level of each feature. */
   readonly features: ReadonlyMap<string, number>
   /** The first producer id that is not allocated yet. */
@@ -185,6 +190,8 @@ export interface ClusterImage extends ScramCredentials {
   configs(resource: ConfigResource): ReadonlyMap<string, string>
   /** The resources of a kind that have settings, by name. */
   configured(kind: ConfigResource['kind']): ReadonlyMap<string, ReadonlyMap<string, string>>
+  /** The rows of a table by key, the oldest first. Each change replaces the map. */
+  table<N extends TableName>(name: N): ReadonlyMap<string, TableRows[N]>
   /** The partitions with a replica on this broker. */
   partitionsOf(brokerId: number): Iterable<PartitionImage>
   partitionsByCondition(condition: PartitionCondition): PartitionSet

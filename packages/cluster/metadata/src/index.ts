@@ -1,13 +1,6 @@
 export { wasCreatedWithBackups } from './backup-default.ts'
 export type { BalancerChange, BalancerProgress } from './balancer/progress.ts'
-export {
-  balancerAuditEntries,
-  balancerSettings,
-  balancerState,
-  isBalancerResource,
-  isCopyingTo,
-  moveKey,
-} from './balancer/stored.ts'
+export { balancerAuditEntries, balancerSettings, balancerState, isCopyingTo, moveKey } from './balancer/stored.ts'
 export type { BalancerStatus } from './balancer/stored.ts'
 export { PEER_LISTENER, findPeerEndpoint } from './brokers.ts'
 export type * from './image.ts'
@@ -15,7 +8,7 @@ export { partitionKey, UNASSIGNED } from './image.ts'
 export { leaderlessPartitions, LeaderlessReport } from './leaderless.ts'
 export { loginSecret } from './login-secret.ts'
 export { deadLetterTopicProblem } from './dead-letter-topics.ts'
-export { DEAD_LETTERS_LEVEL, featureLevel, FEATURES, shareVersion } from './features.ts'
+export { DEAD_LETTERS_LEVEL, featureLevel, FEATURES, nodesBelow, shareVersion } from './features.ts'
 export { createControllerMachine } from './machine.ts'
 export type { ControllerMachine } from './machine.ts'
 export type { SplitDecision } from './split-decision.ts'
@@ -26,7 +19,20 @@ export { decodeBatch, encodeBatch, encodeRecords, joinBatch, MetadataDecodeError
 export type { MetadataRecord, RecordValue } from './records.ts'
 export { wasRemoved } from './removed-users.ts'
 export type * from './requests.ts'
-export { hasSplitDecisions, hasSecurityRecords, hasTierRecords } from './metadata-level.ts'
+export {
+  brokersWithout,
+  describeLevelGap,
+  describeOutdatedNodes,
+  hasSplitDecisions,
+  type LevelFeature,
+  levelOfFeature,
+  levelOfRecord,
+  metadataLevel,
+  NEWEST_LEVEL,
+  supports,
+} from './levels.ts'
+export { settingForm } from './record-forms.ts'
+export { TABLE_NAMES, type TableName, type TableRows } from './table-records.ts'
 export { minInsyncReplicas } from './settings.ts'
 import type { ClusterImage, FollowedImage, ImageChanges } from './image.ts'
 import { ImageState } from './state.ts'
@@ -54,7 +60,6 @@ export {
   readHolds,
   holdsRecord,
   isLoading,
-  RESTORE as RESTORE_RESOURCE,
   topicSource,
   topicSourceRecord,
   restoreAttempt,
@@ -63,4 +68,4 @@ export {
 } from './restore-state.ts'
 export { configRecord } from './snapshot.ts'
 export { isCordoned, isLogDirCordoned, type LogDirReport } from './log-dirs.ts'
-export { isGenerationResource, tierGeneration } from './tier-generation.ts'
+export { tierGeneration } from './tier-generation.ts'

@@ -1,12 +1,10 @@
-// What the metadata knows about log directories besides their ids. Like the state of the balancer, it is stored as the settings of a resource
-// that no client can name, because nodes of all releases keep those.
+// What the metadata knows about log directories besides their IDs.
 import { getOrInsert, type Uuid } from '@millrace/base'
-import { CORDONED_LOG_DIRS, cordonsPath, parseList, type Properties, unknownCordons } from '@millrace/settings'
+import { CORDONED_LOG_DIRS, cordonsPath, parseList, unknownCordons } from '@millrace/settings'
 import type { ClusterImage, ConfigResource } from './image.ts'
-import type { MetadataRecord } from './records.ts'
-import { configRecord } from './snapshot.ts'
+import { type MetadataRecord, rowRecord } from './records.ts'
 
-type Configs = Pick<ClusterImage, 'configs'>
+type Configs = Pick<ClusterImage, 'configs' | 'table'>
 
 /** A log directory as its broker reports it. */
 export interface LogDirReport {
@@ -29,16 +27,14 @@ export interface DirectoryAssignment {
 /** Free space is recorded again when it has changed by this fraction. */
 const FREE_SPACE_TOLERANCE = 0.1
 
-const parsed = new WeakMap<Properties, readonly LogDirReport[]>()
-
-function resource(brokerId: number): ConfigResource {
-  return { kind: 'broker', name: `log-dirs/${brokerId}` }
-}
+/** Each change replaces the table, so a table is grouped by broker only once. */
+const BY_BROKER = new WeakMap<object, ReadonlyMap<number, readonly (readonly [string, LogDirReport])[]>>()
 
 /** The last recorded reports of a broker. Empty for a broker of an earlier release. */
 export function reportedLogDirs(image: Configs, brokerId: number): readonly LogDirReport[] {
-  const stored = image.configs(resource(brokerId))
-  return getOrInsert(parsed, stored, () => Array.from(stored.values(), (text) => JSON.parse(text) as LogDirReport))
+  const table = image.table('logDir')
+  const byBroker = getOrInsert(BY_BROKER, table, () => Map.groupBy(table, ([key]) => Number.parseInt(key, 10)))
+  return byBroker.get(brokerId)?.map(([, report]) => report) ?? []
 }
 
 /** The records that store these reports. There are none if no placement would change. */
@@ -51,9 +47,9 @@ export function logDirRecords(image: Configs, brokerId: number, reports: readonl
   }
   if (known.size === reports.length && reports.every(isKnown)) return []
   // All are written together, so that their free space is comparable.
-  const values = new Map<string, string | null>(Array.from(known.keys(), (path) => [path, null]))
-  for (const report of reports) values.set(report.path, JSON.stringify(report))
-  return Array.from(values, ([path, value]) => configRecord(resource(brokerId), path, value))
+  const values = new Map<string, LogDirReport | null>(Array.from(known.keys(), (path) => [path, null]))
+  for (const report of reports) values.set(report.path, report)
+  return Array.from(values, ([path, value]) => rowRecord('logDir', `${brokerId}:${path}`, value))
 }
 
 /** Whether a log directory takes no new replicas. The broker's dynamic setting replaces the one in its file. */

@@ -1,8 +1,5 @@
 import type { Uuid } from '@millrace/base'
-import type { MetadataRecord, RecordValue } from './records.ts'
-
-const BROKER_RESOURCE = 4
-const PREFIX = 'log start '
+import type { MetadataRecord } from './records.ts'
 
 /** The records of a partition below `offset` are deleted. */
 export interface LogStart {
@@ -11,23 +8,9 @@ export interface LogStart {
   readonly offset: number
 }
 
-/**
- * It has the form of a setting, which every older release reads and keeps in its snapshots, so DeleteRecords does not prevent a rollback.
- * No client can read or change it, because the resource is not the ID of a broker.
- */
-export function logStartRecord({ topicId, partition, offset }: LogStart): MetadataRecord {
-  const resourceName = `${PREFIX}${topicId} ${partition}`
-  return {
-    name: 'config',
-    value: { resourceKind: BROKER_RESOURCE, resourceName, name: 'offset', value: String(offset) },
-  }
-}
-
-/** The reverse of {@link logStartRecord}; null for a real setting. */
-export function parseLogStart({ resourceKind, resourceName, value }: RecordValue<'config'>): LogStart | null {
-  if (resourceKind !== BROKER_RESOURCE || !resourceName.startsWith(PREFIX)) return null
-  const [topicId = '', partition] = resourceName.slice(PREFIX.length).split(' ')
-  return { topicId, partition: Number(partition), offset: Number(value) }
+/** The record that moves the log start of a partition. */
+export function logStartRecord(value: LogStart): MetadataRecord {
+  return { name: 'logStart', value }
 }
 
 /** The offsets of DeleteRecords in topics without tiered storage. A topic without any takes no memory here. */

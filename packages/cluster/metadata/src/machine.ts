@@ -10,12 +10,12 @@ import {
   unregisterBroker,
 } from './brokers.ts'
 import { alterReassignments, listReassignments } from './alter-reassignments.ts'
-import { CREATED_WITH_BACKUPS } from './backup-default.ts'
+import { CREATED_WITH_BACKUPS, wasCreatedWithBackups } from './backup-default.ts'
 import { balanceReplicas } from './balancer/balancer.ts'
 import { alterConfigs, incrementalAlterConfigs } from './configs.ts'
 import type { MachineConfig, MachineContext } from './context.ts'
 import { balanceLeaders, electLeaders, settlePartitions } from './elections.ts'
-import { updateFeatures } from './features.ts'
+import { FINALIZATION, updateFeatures } from './features.ts'
 import type { ClusterImage } from './image.ts'
 import { succeeded } from './outcome.ts'
 import type { MetadataRecord } from './records.ts'
@@ -29,11 +29,12 @@ import { alterQuotas } from './quotas.ts'
 import { restoreMetadata } from './restore.ts'
 import { alterScramCredentials } from './scram-credentials.ts'
 import { runAtomically, DecisionSplitter, type SplitDecision } from './split-decision.ts'
-import { SPLIT_DECISIONS, hasSplitDecisions, METADATA_FEATURE } from './metadata-level.ts'
+import { FIRST_MARK, hasSplitDecisions, metadataLevel, SPLIT_DECISIONS, supports } from './levels.ts'
+import { recordsToWrite } from './record-forms.ts'
 import { ImageState } from './state.ts'
 import { commitTiers } from './tier-commits.ts'
 import { locateTier } from './tier-location.ts'
-import { createPartitions, createTopics, deleteTopics } from './topics.ts'
+import { createPartitions, createTopics, deleteTopics, MAX_UNSPLIT_PARTITIONS } from './topics.ts'
 
 /**
  * The controller's decisions as a state machine. `handle` returns the records of a decision and changes nothing; only `replay` changes the
@@ -134,9 +135,8 @@ export function createControllerMachine(config: MachineConfig, from?: ClusterIma
       const splits = hasSplitDecisions(state)
       splitter.begin(splits ? LIMITS.decisionPartitions : Infinity)
       const decision = yield* dispatch({ ...context, hasOlderNodes }, request)
-      const isLarge = state.partitionCount > LIMITS.undividedPartitions
       // The broker that registers may be the older node.
-      if (splits || !isLarge || hasOlderNodes || request.kind === 'registerBroker') return decision
+      if (splits || !shouldSplit(state) || hasOlderNodes || request.kind === 'registerBroker') return decision
       // A part of its own would delay the decision, and callers rely on what they checked just before.
       return { ...decision, records: [...decision.records, SPLIT_DECISIONS] }
     },
@@ -149,18 +149,36 @@ export function createControllerMachine(config: MachineConfig, from?: ClusterIma
   }
 }
 
+/**
+ * Whether the cluster is large enough for split decisions. If it may have come from a release without them, they would
+ * prevent a rollback. It then waits for its finalization, or until it has more partitions than such a release allows.
+ */
+function shouldSplit(state: ImageState): boolean {
+  if (state.partitionCount <= LIMITS.undividedPartitions) return false
+  // Every release with restore points has split decisions.
+  const keepsRollback = supports(metadataLevel(state), 'splitDecisions') || wasCreatedWithBackups(state)
+  return keepsRollback || state.partitionCount > MAX_UNSPLIT_PARTITIONS
+}
+
 function* dispatch<K extends RequestKind>(
   context: MachineContext,
   request: RequestOf<K>,
 ): SplitDecision<ResponseOf<K>> {
   const decision = HANDLERS[request.kind](context, request)
-  return 'records' in decision ? decision : yield* decision
+  const { records, response } = 'records' in decision ? decision : yield* partsToWrite(context.state, decision)
+  return { records: recordsToWrite(context.state, records), response }
+}
+
+function* partsToWrite<R>(image: ClusterImage, parts: SplitDecision<R>): SplitDecision<R> {
+  let step = parts.next()
+  for (; step.done !== true; step = parts.next()) yield recordsToWrite(image, step.value)
+  return step.value
 }
 
 /** Writes the cluster id and what must be the same on all nodes from the first entry on. Clusters of older releases get the SCRAM salt secret later. */
 function formCluster(
   { state, config }: MachineContext,
-  { clusterId }: RequestOf<'formCluster'>,
+  { clusterId, isFinalized = false }: RequestOf<'formCluster'>,
 ): Decision<ResponseOf<'formCluster'>> {
   if (state.clusterId !== null && state.clusterId !== clusterId)
     return { records: [], response: { error: ErrorCode.INCONSISTENT_CLUSTER_ID, message: null } }
@@ -168,8 +186,9 @@ function formCluster(
   if (state.clusterId !== null) return { records: secret, response: succeeded }
   const name = 'min.insync.replicas'
   const records: MetadataRecord[] = [
+    ...(isFinalized ? [FINALIZATION] : []),
     { name: 'cluster', value: { clusterId } },
-    { name: 'featureLevel', value: { name: METADATA_FEATURE, level: 1 } },
+    FIRST_MARK,
     configRecord({ kind: 'broker', name: '' }, name, brokerConfigValue(config.properties, name)),
     CREATED_WITH_BACKUPS,
     ...secret,

@@ -4,7 +4,6 @@ import type { MachineContext } from './context.ts'
 import { duplicates, Rejected, succeeded } from './outcome.ts'
 import type { MetadataRecord } from './records.ts'
 import type { Decision, QuotaChange, RequestOf, ResponseOf } from './requests.ts'
-import { withSecurityLevel } from './metadata-level.ts'
 import { quotaRecord } from './security-state.ts'
 import type { ImageState } from './state.ts'
 
@@ -39,7 +38,7 @@ export function alterQuotas(
       return Rejected.outcome(error)
     }
   })
-  return { records: validateOnly ? [] : withSecurityLevel(state, records), response }
+  return { records: validateOnly ? [] : records, response }
 }
 
 function rejected(message: string): Rejected {

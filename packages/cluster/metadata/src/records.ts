@@ -3,6 +3,7 @@ import { bool, bytes, float64, int16, int32, int64, int8, nullableArray, nullabl
 import { string, struct, tagged, uuid } from '@millrace/codec'
 import type { RecordSchema, Schema } from '@millrace/codec'
 import { TIER_RECORDS } from './tier-records.ts'
+import { TABLE_RECORDS, type TableName, type TableRows } from './table-records.ts'
 
 /** The id of the cluster; the first record of every log. */
 export const ClusterRecord = record({
@@ -182,7 +183,7 @@ export const ProducerIdsRecord = record({
 /** Changes nothing; it shows that entries are still committed. */
 export const NoOpRecord = record({ type: 12, name: 'noOp', versions: [0, 0], flexible: 0, fields: {} })
 
-/** An ACL, with Kafka's numbers. Releases before inter-node protocol 3 cannot read this record and the next two. */
+/** An ACL, with Kafka's numbers. */
 export const AclRecord = record({
   type: 13,
   name: 'acl',
@@ -257,6 +258,24 @@ export const BrokersLeaveRecord = record({
   },
 })
 
+/** The cluster is at this level from this record on. It precedes all other records of the level, also in a snapshot. */
+const FinalizedLevelRecord = record({
+  type: 21,
+  name: 'finalizedLevel',
+  versions: [0, 0],
+  flexible: 0,
+  fields: { level: int16 },
+})
+
+/** The records of a partition below `offset` are deleted. */
+const LogStartRecord = record({
+  type: 22,
+  name: 'logStart',
+  versions: [0, 0],
+  flexible: 0,
+  fields: { topicId: uuid, partition: int32, offset: int64 },
+})
+
 const REGISTRY = recordRegistry([
   ClusterRecord,
   TopicRecord,
@@ -275,6 +294,9 @@ const REGISTRY = recordRegistry([
   ClientQuotaRecord,
   BrokersLeaveRecord,
   ...TIER_RECORDS,
+  FinalizedLevelRecord,
+  LogStartRecord,
+  ...TABLE_RECORDS,
 ])
 
 type AnySchema = (typeof REGISTRY)['schemas'][number]
@@ -285,6 +307,11 @@ export type MetadataRecord = Named<AnySchema>
 export type RecordName = MetadataRecord['name']
 /** The fields of a kind of record. */
 export type RecordValue<N extends RecordName> = Extract<MetadataRecord, { readonly name: N }>['value']
+
+/** The record that sets a row of a table. A null row removes the key. */
+export function rowRecord<N extends TableName>(name: N, key: string, row: TableRows[N] | null): MetadataRecord {
+  return { name, value: { key, row } } as MetadataRecord
+}
 
 const BY_NAME: ReadonlyMap<string, AnySchema> = new Map(REGISTRY.schemas.map((schema) => [schema.name, schema]))
 

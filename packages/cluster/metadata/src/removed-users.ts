@@ -1,10 +1,7 @@
 import type { Properties } from '@millrace/settings'
 import type { ClusterImage } from './image.ts'
-import type { MetadataRecord } from './records.ts'
-import { configRecord } from './snapshot.ts'
+import { type MetadataRecord, rowRecord } from './records.ts'
 
-/** Like that of the SCRAM salt secret, no client can read or change the settings of this resource. Nodes of all releases keep them in their snapshots. */
-export const REMOVED_USERS = { kind: 'broker', name: 'removed users' } as const
 /** Applications may create and remove users all day, so only the most recent ones are tracked, besides the super users. */
 const MAX_OTHERS = 1000
 
@@ -12,19 +9,19 @@ const MAX_OTHERS = 1000
  * Whether the user had a password in the cluster and was removed. The password in the properties files of the nodes, which that one replaced, must not become valid
  * again.
  */
-export function wasRemoved(image: Pick<ClusterImage, 'configs'>, user: string): boolean {
-  return image.configs(REMOVED_USERS).has(user)
+export function wasRemoved(image: Pick<ClusterImage, 'table'>, user: string): boolean {
+  return image.table('removedUser').has(user)
 }
 
 /** The records that track users who are being removed. Users who are already tracked become the most recent ones again. */
 export function removalRecords(
-  image: Pick<ClusterImage, 'configs'>,
+  image: Pick<ClusterImage, 'table'>,
   users: readonly string[],
   properties: Properties,
 ): readonly MetadataRecord[] {
   if (users.length === 0) return []
   const removed = new Set(users)
-  const known = [...image.configs(REMOVED_USERS).keys()]
+  const known = [...image.table('removedUser').keys()]
   const superUsers = new Set((properties.get('super.users') ?? '').split(';').map((one) => one.trim()))
   const others = [...known.filter((user) => !removed.has(user)), ...users].filter(
     (user) => !superUsers.has(`User:${user}`),
@@ -33,7 +30,7 @@ export function removalRecords(
   return [
     ...known
       .filter((user) => removed.has(user) || forgotten.has(user))
-      .map((user) => configRecord(REMOVED_USERS, user, null)),
-    ...users.filter((user) => !forgotten.has(user)).map((user) => configRecord(REMOVED_USERS, user, '')),
+      .map((user) => rowRecord('removedUser', user, null)),
+    ...users.filter((user) => !forgotten.has(user)).map((user) => rowRecord('removedUser', user, {})),
   ]
 }

@@ -182,7 +182,7 @@ export interface QuotaChange {
 /** All requests to the machine, with their responses. */
 export interface Requests {
   /** The first request in a new cluster. */
-  formCluster: { request: { readonly clusterId: string }; response: Outcome }
+  formCluster: { request: { readonly clusterId: string; readonly isFinalized?: boolean }; response: Outcome }
   createTopics: {
     request: { readonly topics: readonly NewTopic[]; readonly validateOnly: boolean }
     response: readonly NewTopicResult[]
@@ -322,11 +322,12 @@ export interface Requests {
     request: { readonly changes: readonly QuotaChange[]; readonly validateOnly: boolean }
     response: readonly Outcome[]
   }
-  /** No level is raised while there are `outdatedNodes`, which run a release without it. */
+  /** No level is raised while a node runs a release without it. */
   updateFeatures: {
     request: {
       readonly updates: readonly FeatureUpdate[]
-      readonly outdatedNodes: readonly number[]
+      /** The level that each of the other controllers supports, by node ID. It is null if it is unknown. */
+      readonly controllerLevels: ReadonlyMap<number, number | null>
       readonly validateOnly: boolean
     }
     response: Outcome

@@ -1,13 +1,9 @@
 import type { Uuid } from '@millrace/base'
 import type { ClusterImage } from './image.ts'
-import type { MetadataRecord } from './records.ts'
-import { configRecord } from './snapshot.ts'
+import { type MetadataRecord, rowRecord } from './records.ts'
+import { ONLY_ROW } from './table-records.ts'
 
-/** No client can read or change the settings of these resources, because they are not IDs of brokers. */
-export const RESTORE = { kind: 'broker', name: 'restore' } as const
-const HELD_OBJECTS = { kind: 'broker', name: 'held objects' } as const
-
-type Settings = Pick<ClusterImage, 'configs'>
+type Tables = Pick<ClusterImage, 'table'>
 
 /** A topic that keeps its ID. `records` have its settings, heads and holds. */
 export interface RestoredTopic {
@@ -31,13 +27,13 @@ export interface RestoreStep {
 }
 
 /** The latest attempt of a restore that has not ended, or null. Meanwhile the cluster serves no applications, and neither uploads nor sweeps. */
-export function restoreAttempt(image: Settings): Uuid | null {
-  return image.configs(RESTORE).get('attempt') ?? null
+export function restoreAttempt(image: Tables): Uuid | null {
+  return image.table('restoreAttempt').get(ONLY_ROW)?.attempt ?? null
 }
 
 /** Null ends the restore. */
 export function restoreAttemptRecord(attempt: Uuid | null): MetadataRecord {
-  return configRecord(RESTORE, 'attempt', attempt)
+  return rowRecord('restoreAttempt', ONLY_ROW, attempt === null ? null : { attempt })
 }
 
 /** The restore point of a restore that has not ended. Every later attempt must use the same. */
@@ -48,13 +44,13 @@ export interface ClusterSource {
 }
 
 /** Null unless the cluster is being restored from a restore point. */
-export function clusterSource(image: Settings): ClusterSource | null {
-  return JSON.parse(image.configs(RESTORE).get('source') ?? 'null') as ClusterSource | null
+export function clusterSource(image: Tables): ClusterSource | null {
+  return image.table('restoreSource').get(ONLY_ROW) ?? null
 }
 
 /** Sets or removes what {@link clusterSource} returns. */
 export function clusterSourceRecord(source: ClusterSource | null): MetadataRecord {
-  return configRecord(RESTORE, 'source', source && JSON.stringify(source))
+  return rowRecord('restoreSource', ONLY_ROW, source)
 }
 
 /** The topic of a restore point whose records a new topic gets. */
@@ -63,29 +59,28 @@ export interface TopicSource {
   readonly topic: string
 }
 
-const TOPIC_SOURCE = 'topic '
-
 /** Null unless this single topic is being restored. */
-export function topicSource(image: Settings, topicId: Uuid): TopicSource | null {
-  return JSON.parse(image.configs(RESTORE).get(TOPIC_SOURCE + topicId) ?? 'null') as TopicSource | null
+export function topicSource(image: Tables, topicId: Uuid): TopicSource | null {
+  return image.table('restoreTopicSource').get(topicId) ?? null
 }
 
 /** Sets or removes what {@link topicSource} returns. */
 export function topicSourceRecord(topicId: Uuid, source: TopicSource | null): MetadataRecord {
-  return configRecord(RESTORE, TOPIC_SOURCE + topicId, source && JSON.stringify(source))
+  return rowRecord('restoreTopicSource', topicId, source)
 }
 
 /** Removes the sources of topics that were deleted before their restore ended. */
 export function staleSourceRecords(image: ClusterImage): MetadataRecord[] {
-  return [...image.configs(RESTORE).keys()]
-    .filter((name) => name.startsWith(TOPIC_SOURCE) && !image.topics.has(name.slice(TOPIC_SOURCE.length)))
-    .map((name) => configRecord(RESTORE, name, null))
+  return [...image.table('restoreTopicSource').keys()]
+    .filter((topicId) => !image.topics.has(topicId))
+    .map((topicId) => topicSourceRecord(topicId, null))
 }
 
 /** Whether a restore is writing the logs of this topic. Nothing else may write, clean or coordinate them meanwhile. */
 export function isLoading(image: ClusterImage, topic: string): boolean {
-  if (image.configs(RESTORE).size === 0) return false
-  return clusterSource(image)?.isLoaded === false || topicSource(image, image.topicByName(topic)?.id ?? '') !== null
+  if (clusterSource(image)?.isLoaded === false) return true
+  const sources = image.table('restoreTopicSource')
+  return sources.size > 0 && sources.has(image.topicByName(topic)?.id ?? '')
 }
 
 /** Objects of a partition that a restore could not adopt. They may be the only copy of their records, so they are not garbage. */
@@ -95,12 +90,11 @@ export interface Hold {
 }
 
 /** One for each restore that has left objects of the partition behind. */
-export function readHolds(image: Settings, topicId: Uuid, partition: number): readonly Hold[] {
-  const stored = image.configs(HELD_OBJECTS).get(`${topicId}/${partition}`)
-  return stored === undefined ? [] : (JSON.parse(stored) as Hold[])
+export function readHolds(image: Tables, topicId: Uuid, partition: number): readonly Hold[] {
+  return image.table('tierHolds').get(`${topicId}/${partition}`)?.holds ?? []
 }
 
 /** Replaces the holds of a partition. */
 export function holdsRecord(topicId: Uuid, partition: number, holds: readonly Hold[]): MetadataRecord {
-  return configRecord(HELD_OBJECTS, `${topicId}/${partition}`, JSON.stringify(holds))
+  return rowRecord('tierHolds', `${topicId}/${partition}`, { holds })
 }

@@ -3,11 +3,9 @@ import { firstProducerId } from '@millrace/settings'
 import { FEATURES } from './features.ts'
 import type { ClusterImage, ConfigResource } from './image.ts'
 import type { MachineContext } from './context.ts'
-import { withSecurityLevel } from './metadata-level.ts'
 import { Rejected, succeeded } from './outcome.ts'
 import { Placement } from './placement.ts'
-import type { MetadataRecord } from './records.ts'
-import { REMOVED_USERS } from './removed-users.ts'
+import { type MetadataRecord, rowRecord } from './records.ts'
 import type { Decision, Outcome, RequestOf } from './requests.ts'
 import {
   clusterSource,
@@ -59,8 +57,9 @@ export function* restoredClusterRecords(
   for (const [name, level] of lost.features)
     if (FEATURES.some((feature) => feature.name === name)) yield { name: 'featureLevel', value: { name, level } }
   const groups = Array.from(lost.configured('group').keys(), (name): ConfigResource => ({ kind: 'group', name }))
-  for (const resource of [CLUSTER_WIDE, REMOVED_USERS, ...groups])
+  for (const resource of [CLUSTER_WIDE, ...groups])
     for (const [name, value] of lost.configs(resource)) yield configRecord(resource, name, value)
+  for (const [user, row] of lost.table('removedUser')) yield rowRecord('removedUser', user, row)
   // Without a snapshot, the time is a number that counting has not reached.
   const used =
     lost.clusterId === null
@@ -100,7 +99,7 @@ function stepRecords(
   if (current !== attempt) throw new Rejected(ErrorCode.POLICY_VIOLATION, 'a later restore has replaced this one')
   if (step === 'end') return [restoreAttemptRecord(null), clusterSourceRecord(null)]
   const created = missing.filter((topic) => !keepsOwn(state, topic))
-  return [...withSecurityLevel(state, records), ...creationRecords(context, created)]
+  return [...records, ...creationRecords(context, created)]
 }
 
 /** An internal topic of this cluster gives way only to one that brings records. */

@@ -5,7 +5,6 @@ import { Rejected, succeeded } from './outcome.ts'
 import type { MetadataRecord } from './records.ts'
 import { removalRecords } from './removed-users.ts'
 import type { Decision, RequestOf, ResponseOf, ScramChange } from './requests.ts'
-import { withSecurityLevel } from './metadata-level.ts'
 import { scramRecord } from './security-state.ts'
 import type { ImageState } from './state.ts'
 
@@ -31,7 +30,7 @@ export function alterScramCredentials(
     }
   })
   return {
-    records: withSecurityLevel(state, [...records, ...removalRecords(state, removed, config.properties)]),
+    records: [...records, ...removalRecords(state, removed, config.properties)],
     response,
   }
 }

@@ -1,8 +1,11 @@
 import type { BrokerImage, ClusterImage, ConfigResource, PartitionImage, TopicImage } from './image.ts'
 import type { LogStarts } from './log-starts.ts'
-import { encodeRecords, joinBatch, type MetadataRecord } from './records.ts'
+import { encodeRecords, joinBatch, type MetadataRecord, rowRecord } from './records.ts'
 import { aclRecord, quotaRecord, scramRecord } from './security-state.ts'
 import type { TierState } from './tier-state.ts'
+import { metadataLevel } from './levels.ts'
+import { recordAtLevel } from './record-forms.ts'
+import { TABLE_NAMES } from './table-records.ts'
 
 /** The kinds of resources with settings, with Kafka's numbers. */
 const KIND_NUMBERS = { topic: 2, broker: 4, group: 32 } as const
@@ -26,9 +29,10 @@ export function snapshotParts(
   image: ClusterImage & { readonly partitionCount: number; readonly tiers: TierState; readonly logStarts: LogStarts },
   recordsPerPart: number,
 ): IterableIterator<Uint8Array> {
-  const { clusterId, nextProducerId, topics } = image
+  const { clusterId, finalizedLevel, nextProducerId, topics } = image
   const producerIds = { brokerId: -1, brokerEpoch: -1, nextProducerId }
   const sections: Section[] = [
+    section(finalizedLevel === null ? [] : [finalizedLevel], (level) => ({ name: 'finalizedLevel', value: { level } })),
     section(clusterId === null ? [] : [clusterId], (id) => ({ name: 'cluster', value: { clusterId: id } })),
     section(image.features, ([name, level]) => ({ name: 'featureLevel', value: { name, level } })),
     section(image.brokers.values(), brokerRecord),
@@ -36,6 +40,7 @@ export function snapshotParts(
     ...CONFIG_KINDS.map((kind) =>
       nested(image.configured(kind), (resource, name, value) => configRecord({ kind, name: resource }, name, value)),
     ),
+    nested(new Map(TABLE_NAMES.map((name) => [name, image.table(name)])), rowRecord),
     section(nextProducerId > 0 ? [producerIds] : [], (value) => ({ name: 'producerIds', value })),
     section(image.acls, (acl) => aclRecord(acl)),
     nested(image.scramUsers, scramRecord),
@@ -43,10 +48,14 @@ export function snapshotParts(
     { count: image.logStarts.recordCount, records: image.logStarts.clone().records() },
     { count: image.tiers.recordCount, records: image.tiers.clone().records() },
   ]
-  return encodeSections(sections, recordsPerPart)
+  return encodeSections(sections, recordsPerPart, metadataLevel(image))
 }
 
-function* encodeSections(sections: readonly Section[], recordsPerPart: number): IterableIterator<Uint8Array> {
+function* encodeSections(
+  sections: readonly Section[],
+  recordsPerPart: number,
+  level: number,
+): IterableIterator<Uint8Array> {
   const count = sections.reduce((sum, one) => sum + one.count, 0)
   let part: MetadataRecord[] = []
   let isFirst = true
@@ -61,7 +70,7 @@ function* encodeSections(sections: readonly Section[], recordsPerPart: number): 
         part = []
         isFirst = false
       }
-      part.push(record)
+      part.push(recordAtLevel(record, level))
     }
   yield encode()
 }

@@ -1,4 +1,4 @@
-import { assert, unreachable } from '@millrace/base'
+import { assert } from '@millrace/base'
 import type { Uuid } from '@millrace/base'
 import type { Acls, ScramCredential, ScramMechanism } from '@millrace/security'
 import { BatchReader, concat } from './batch-reader.ts'
@@ -16,17 +16,20 @@ import type {
   TopicImage,
 } from './image.ts'
 import { applyLeave } from './leave-rule.ts'
-import { decodeBatch } from './records.ts'
+import { describeLevelGap, NEWEST_LEVEL } from './levels.ts'
+import { typedForm } from './record-forms.ts'
+import { decodeBatch, MetadataDecodeError } from './records.ts'
 import type { MetadataRecord, RecordValue } from './records.ts'
 import type { ReplicaIndex } from './replica-index.ts'
 import { SecurityState } from './security-state.ts'
 import { CONFIG_KINDS, configKind, snapshotParts } from './snapshot.ts'
+import type { RowChange, TableName, TableRows } from './table-records.ts'
 import type { TierHead } from './tier-head.ts'
-import { type LogStart, LogStarts, parseLogStart } from './log-starts.ts'
+import { type LogStart, LogStarts } from './log-starts.ts'
 import { TierState } from './tier-state.ts'
 import { type IndexedPartitions, type TopicRange, TopicTable } from './topic-table.ts'
 
-const NO_CONFIGS: ReadonlyMap<string, string> = new Map()
+const EMPTY: ReadonlyMap<string, never> = new Map<string, never>()
 /** A few milliseconds of work. */
 const RECORDS_PER_STEP = 2000
 
@@ -37,6 +40,7 @@ const RECORDS_PER_STEP = 2000
 export class ImageState implements FollowedImage {
   index = 0
   clusterId: Uuid | null = null
+  finalizedLevel: number | null = null
   nextProducerId = 0
   readonly brokers = new Map<number, BrokerImage>()
   readonly features = new Map<string, number>()
@@ -49,6 +53,7 @@ export class ImageState implements FollowedImage {
     broker: new Map(),
     group: new Map(),
   }
+  private readonly tables = new Map<TableName, ReadonlyMap<string, unknown>>()
   private changes: ChangeCollector | null = null
 
   get topics(): ReadonlyMap<Uuid, TopicImage> {
@@ -121,11 +126,15 @@ export class ImageState implements FollowedImage {
   }
 
   configs(resource: ConfigResource): ReadonlyMap<string, string> {
-    return this.settings[resource.kind].get(resource.name) ?? NO_CONFIGS
+    return this.settings[resource.kind].get(resource.name) ?? EMPTY
   }
 
   configured(kind: ConfigResource['kind']): ReadonlyMap<string, ReadonlyMap<string, string>> {
     return this.settings[kind]
+  }
+
+  table<N extends TableName>(name: N): ReadonlyMap<string, TableRows[N]> {
+    return (this.tables.get(name) ?? EMPTY) as ReadonlyMap<string, TableRows[N]>
   }
 
   partitionsOf(brokerId: number): IndexedPartitions {
@@ -204,7 +213,8 @@ export class ImageState implements FollowedImage {
     this.topicTable.share(partitions, other.topicTable)
   }
 
-  replay(record: MetadataRecord, index: number): void {
+  replay(stored: MetadataRecord, index: number): void {
+    const record = typedForm(stored)
     switch (record.name) {
       case 'cluster':
         this.clusterId = record.value.clusterId
@@ -257,9 +267,23 @@ export class ImageState implements FollowedImage {
         return this.dropTier(record.value)
       case 'deletedTieredTopic':
         return this.tiers.changeDeleted(record.value)
+      case 'finalizedLevel':
+        return this.finalize(record.value.level)
+      case 'logStart':
+        return this.setLogStart(record.value)
       default:
-        unreachable(record, 'metadata record')
+        return this.setRow(record.name, record.value)
     }
+  }
+
+  private finalize(level: number): void {
+    if (level > NEWEST_LEVEL) throw new MetadataDecodeError(describeLevelGap(NEWEST_LEVEL, level))
+    this.finalizedLevel = level
+  }
+
+  private setRow(name: TableName, { key, row }: RowChange<unknown>): void {
+    this.tables.set(name, withEntry(this.tables.get(name), key, row))
+    this.changes?.table(name)
   }
 
   private dropTier({ topicId }: RecordValue<'dropTier'>): void {
@@ -313,16 +337,11 @@ export class ImageState implements FollowedImage {
     this.changes?.head(start.topicId, start.partition)
   }
 
-  private setConfig(record: RecordValue<'config'>): void {
-    const start = parseLogStart(record)
-    if (start !== null) return this.setLogStart(start)
-    const { resourceKind, resourceName, name, value } = record
+  private setConfig({ resourceKind, resourceName, name, value }: RecordValue<'config'>): void {
     const kind = configKind(resourceKind)
     assert(kind !== null, `resources of type ${resourceKind} have no settings`)
     const all = this.settings[kind]
-    const next = new Map(all.get(resourceName))
-    if (value === null) next.delete(name)
-    else next.set(name, value)
+    const next = withEntry(all.get(resourceName), name, value)
     if (next.size === 0) all.delete(resourceName)
     else all.set(resourceName, next)
     this.changes?.config({ kind, name: resourceName })
@@ -331,11 +350,13 @@ export class ImageState implements FollowedImage {
   private assign(from: ImageState, topicTable: TopicTable): void {
     this.index = from.index
     this.clusterId = from.clusterId
+    this.finalizedLevel = from.finalizedLevel
     this.nextProducerId = from.nextProducerId
     this.topicTable = topicTable
     this.tiers = from.tiers.clone()
     this.logStarts = from.logStarts.clone()
     copyInto(this.brokers, from.brokers)
+    copyInto(this.tables, from.tables)
     copyInto(this.features, from.features)
     for (const kind of CONFIG_KINDS) copyInto(this.settings[kind], from.settings[kind])
     this.security.copyFrom(from.security)
@@ -350,6 +371,14 @@ function sameGeneration(
   const of = (stamps: readonly DirectoryGeneration[]): number | undefined =>
     stamps.find(({ directoryId }) => directoryId === directory)?.stamp
   return of(now) === of(before)
+}
+
+/** A copy of the map in which the key has this value. A null value removes the key. */
+function withEntry<V>(map: ReadonlyMap<string, V> | undefined, key: string, value: V | null): ReadonlyMap<string, V> {
+  const next = new Map(map)
+  if (value === null) next.delete(key)
+  else next.set(key, value)
+  return next
 }
 
 function copyInto<K, V>(to: Map<K, V>, from: ReadonlyMap<K, V>): void {

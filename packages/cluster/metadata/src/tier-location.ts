@@ -2,19 +2,12 @@ import { randomUuid, type Uuid } from '@millrace/base'
 import type { ClusterImage } from './image.ts'
 import type { MachineContext } from './context.ts'
 import { succeeded } from './outcome.ts'
-import type { MetadataRecord } from './records.ts'
+import { type MetadataRecord, rowRecord } from './records.ts'
 import type { Decision, Outcome, RequestOf } from './requests.ts'
-import { configRecord } from './snapshot.ts'
-
-/**
- * The locations of the brokers are stored as settings, because nodes of all releases keep those in their snapshots. No client can read or
- * change them, because the name is not the id of a broker.
- */
-const RESOURCE = { kind: 'broker', name: 'tier-locations' } as const
 
 /** The bucket and prefix in a broker's `remote.log.storage.url`; empty if it has none. */
 export function brokerTierLocation(image: ClusterImage, brokerId: number): string {
-  return image.configs(RESOURCE).get(String(brokerId)) ?? ''
+  return image.table('tierLocation').get(String(brokerId))?.location ?? ''
 }
 
 /** Records the location of a broker. It becomes the location of the cluster once all brokers have it. */
@@ -24,7 +17,7 @@ export function locateTier(
 ): Decision<Outcome> {
   const records: MetadataRecord[] = []
   if (brokerTierLocation(state, brokerId) !== location)
-    records.push(configRecord(RESOURCE, String(brokerId), location === '' ? null : location))
+    records.push(rowRecord('tierLocation', String(brokerId), location === '' ? null : { location }))
   const isAgreed = [...state.brokers.keys()].every(
     (id) => id === brokerId || brokerTierLocation(state, id) === location,
   )

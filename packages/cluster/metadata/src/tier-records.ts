@@ -1,6 +1,6 @@
 import { bool, int32, int64, nullableString, record, string, uuid } from '@millrace/codec'
 
-/** The cluster uses remote storage at this location. Releases before inter-node protocol 5 cannot read it, nor the others, which follow it. */
+/** The cluster uses remote storage at this location. It precedes the other records of tiered storage. */
 const TierOwnerRecord = record({
   type: 17,
   name: 'tierOwner',

@@ -27,7 +27,7 @@ import { configRecord, partitionRecord } from './snapshot.ts'
 import { checkTiering, deletedTier } from './tiered-topics.ts'
 
 /** Without split decisions, all changes after a failure must fit into one log entry. */
-const MAX_UNSPLIT_PARTITIONS = 100_000
+export const MAX_UNSPLIT_PARTITIONS = 100_000
 
 /** Each topic is checked separately. All valid ones are created. */
 export function* createTopics(

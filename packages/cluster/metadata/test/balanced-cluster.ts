@@ -1,8 +1,8 @@
-import { balancerState } from '../src/index.ts'
+import { balancerState, levelOfFeature } from '../src/index.ts'
 import type { BalancerChange, BalancerProgress, BalancerStatus, PartitionImage } from '../src/index.ts'
 import { Harness } from './harness.ts'
 
-export const PROTOCOL = 5
+export const PROTOCOL = levelOfFeature('balancer')
 export const DELAY_MS = 5_000
 export const REPLACE_AFTER_MS = 30_000
 
@@ -57,7 +57,7 @@ export class BalancedCluster extends Harness {
   step(): readonly BalancerChange[] {
     this.nowMs += 1_000
     const { nowMs, progress } = this
-    const request = { progress, nowMs, wallMs: nowMs, controller: 1, oldestProtocol: PROTOCOL }
+    const request = { progress, nowMs, wallMs: nowMs, controller: 1 }
     const response = this.ask({ kind: 'balanceReplicas', ...request })
     this.progress = response.progress
     this.made.push(...response.changes)

@@ -178,7 +178,8 @@ class Scene {
   /** No move waits for a new replica that is unwanted, or that will never catch up. */
   private checkGivenUp(): void {
     const { cluster } = this
-    const { moves, lost } = balancerState(cluster.committed)
+    const { moves } = balancerState(cluster.committed)
+    const lost = new Set(Array.from(cluster.committed.table('balancerLostBroker').keys(), Number))
     const futile = cluster.all.filter(({ topic, leader, addingReplicas, isr, elr }) => {
       const behind = addingReplicas.filter((id) => !isr.includes(id) && !elr.includes(id))
       return leader !== -1 && behind.some((id) => !this.isEnabled || topic === this.excluded || lost.has(id))

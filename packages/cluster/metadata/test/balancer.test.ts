@@ -1,6 +1,6 @@
 import { ErrorCode, overrideLimits } from '@millrace/base'
 import { expect, test } from 'vitest'
-import { balancerAuditEntries, balancerState } from '../src/index.ts'
+import { balancerAuditEntries, balancerState, TABLE_NAMES } from '../src/index.ts'
 import { BalancedCluster, PROTOCOL } from './balanced-cluster.ts'
 import { directory } from './harness.ts'
 
@@ -169,7 +169,9 @@ test('a move that an operator has redirected belongs to the operator, and nothin
   cluster.set({ enable: 'false' })
   cluster.wait(1)
   expect(cluster.moving.map((one) => one.partition)).toEqual([partition])
-  expect(cluster.committed.configs({ kind: 'broker', name: 'balancer' }).size).toBe(0)
+  expect(TABLE_NAMES.filter((name) => name.startsWith('balancer') && cluster.committed.table(name).size > 0)).toEqual([
+    'balancerAudit',
+  ])
 })
 
 test('excluded topics and the partitions of a cordoned broker stay where they are', () => {

@@ -5,7 +5,7 @@ import { createControllerMachine, createImage, encodeBatch, minInsyncReplicas, n
 import type { ControllerMachine, FollowedImage, MetadataRecord, PartitionImage } from '../src/index.ts'
 import type { RequestKind, RequestOf } from '../src/index.ts'
 import { partitionKey, UNASSIGNED } from '../src/image.ts'
-import { SPLIT_DECISIONS } from '../src/metadata-level.ts'
+import { SPLIT_DECISIONS } from '../src/levels.ts'
 import { allowsUncleanElection } from '../src/settings.ts'
 import { SeededRandom } from '../../runtime/src/random.ts'
 

@@ -13,7 +13,12 @@ function setLevel(
   { upgradeType = UPGRADE, outdatedNodes = [] as number[], validateOnly = false } = {},
 ): string | null {
   const updates = [{ name: 'share.version', level, upgradeType }]
-  return cluster.ask({ kind: 'updateFeatures', updates, outdatedNodes, validateOnly }).message
+  return cluster.ask({
+    kind: 'updateFeatures',
+    updates,
+    controllerLevels: new Map(outdatedNodes.map((id) => [id, 3])),
+    validateOnly,
+  }).message
 }
 
 function setOnGroup(cluster: Harness, name: string, value: string): string | null | undefined {
@@ -49,7 +54,7 @@ describe('share.version', () => {
   test('is not upgraded by a request that also has an invalid update', () => {
     const cluster = new Harness().start(1)
     const updates = ['share.version', 'group.version'].map((name) => ({ name, level: 2, upgradeType: UPGRADE }))
-    const { error } = cluster.ask({ kind: 'updateFeatures', updates, outdatedNodes: [], validateOnly: false })
+    const { error } = cluster.ask({ kind: 'updateFeatures', updates, controllerLevels: new Map(), validateOnly: false })
     expect([error, shareVersion(cluster.image)]).toEqual([ErrorCode.INVALID_UPDATE_VERSION, 1])
   })
 

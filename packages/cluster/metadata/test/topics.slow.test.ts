@@ -1,7 +1,7 @@
 import { ErrorCode, isUuid, OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC, ZERO_UUID } from '@millrace/base'
 import { describe, expect, test } from 'vitest'
 import { type NewTopic, type NewTopicResult, UNASSIGNED } from '../src/index.ts'
-import { SPLIT_DECISIONS } from '../src/metadata-level.ts'
+import { SPLIT_DECISIONS } from '../src/levels.ts'
 import { directory, Harness } from './harness.ts'
 
 function create(cluster: Harness, topic: Partial<NewTopic>, validateOnly = false): NewTopicResult {

@@ -14,27 +14,12 @@ import {
   uint32,
 } from './proto-message.ts'
 
-/** The version of the protocol between nodes. Both sides use the lower one. */
-export const PROTOCOL_VERSION = 8
+/**
+ * The version of the protocol between nodes. Both sides use the lower one. It is also the newest metadata level that
+ * this release supports: `levels.ts` of the metadata package lists what each one adds.
+ */
+export const PROTOCOL_VERSION = 9
 export const OLDEST_PROTOCOL_VERSION = 1
-/** Since this version brokers read compressed entries and snapshots of the metadata. */
-export const COMPRESSED_METADATA_SINCE = 8
-/** Since this version brokers take part in restore points. */
-export const RESTORE_POINTS_SINCE = 7
-/** From this version on controllers commit moves between log directories. */
-export const DIRECTORY_MOVES_SINCE = 6
-/** Since this version leaders throttle the moves of automatic balancing. */
-export const BALANCER_SINCE = 4
-/** Since this version nodes discover the controllers from each other, so that these can change while the cluster runs. */
-export const CONTROLLERS_LEARNED_SINCE = 2
-/** Since this version nodes can read ACLs, SCRAM credentials and client quotas in the metadata log. */
-export const SECURITY_RECORDS_SINCE = 3
-/** Since this version brokers can coordinate share groups and store their state. */
-export const SHARE_GROUPS_SINCE = 4
-/** Since this version nodes can read the records of split decisions, and controllers can complete such decisions. */
-export const DIVIDED_DECISIONS_SINCE = 4
-/** Since this version nodes can read the metadata of tiered storage. */
-export const TIERED_STORAGE_SINCE = 5
 
 /** The purpose of a connection between nodes. */
 export const Purpose = enumeration('Purpose', [

@@ -26,7 +26,7 @@ export function decompressMetadata(bytes: Uint8Array, { compressed }: { readonly
   }
 }
 
-/** An encoded `ControllerFrame` as brokers before `COMPRESSED_METADATA_SINCE` read it. */
+/** An encoded `ControllerFrame` as brokers without compressed metadata read it. */
 export function withoutCompression(encoded: Uint8Array): Uint8Array {
   const frame = ControllerFrame.decode(encoded)
   if (frame.kind === 'snapshot' && frame.compressed)

@@ -208,6 +208,11 @@ const OWN: Readonly<Record<string, Declared>> = {
     '1000',
     'The maximum number of cached incremental fetch sessions. A client without a session must list all its partitions in every fetch request.',
   ],
+  'finalize.new.cluster': [
+    boolean,
+    'true',
+    'Whether a new cluster starts at the newest metadata level. If false, nodes of Millrace 0.1 can join it until you run "millrace cluster finalize". It has no effect on an existing cluster. Set it on all controllers.',
+  ],
   'max.partitions': [
     int({ min: 1 }),
     '200000',

@@ -1,6 +1,5 @@
 import { isInternalTopic, scheduleTarget, SCHEMAS_TOPIC, type Steps, toChunks } from '@millrace/base'
-import { type ClusterImage, wasCreatedWithBackups, topicSource } from '@millrace/metadata'
-import { RESTORE_POINTS_SINCE } from '@millrace/rpc'
+import { type ClusterImage, wasCreatedWithBackups, topicSource, brokersWithout } from '@millrace/metadata'
 import { parseBoolean, type Properties } from '@millrace/settings'
 
 /** Whether untiered topics without a setting of their own are covered. An upgrade must not begin to upload them unasked. */
@@ -32,10 +31,8 @@ export function unfencedBrokers({ brokers }: ClusterImage): number[] {
 }
 
 /** The brokers that keep the cluster from taking restore points. */
-export function outdatedBrokers({ brokers }: ClusterImage): number[] {
-  return [...brokers.values()]
-    .filter(({ protocolVersion }) => protocolVersion < RESTORE_POINTS_SINCE)
-    .map(({ id }) => id)
+export function outdatedBrokers(image: ClusterImage): number[] {
+  return brokersWithout(image, 'restorePoints')
 }
 
 /** Values that differ whenever the metadata that a restore brings back has changed. Compare them by identity. */
@@ -51,8 +48,7 @@ export function* metadataMarks(image: ClusterImage): Steps<unknown[]> {
 /** An image replaces the objects that change, so their identities are enough. */
 function* eachMark(image: ClusterImage): Iterable<unknown> {
   for (const { id, partitions } of image.topics.values()) yield* [id, partitions.length]
-  for (const kind of ['topic', 'group'] as const) yield* image.configured(kind).values()
-  for (const [name, configs] of image.configured('broker')) if (/^\d*$/.test(name)) yield configs
+  for (const kind of ['topic', 'group', 'broker'] as const) yield* image.configured(kind).values()
   yield* [image.quotas, ...image.features.values()]
   yield* image.acls
   yield* image.scramUsers.values()

@@ -1,11 +1,7 @@
 import { getOrInsert, type Uuid } from '@millrace/base'
-import {
-  type ImageChanges,
-  isBalancerResource,
-  isGenerationResource,
-  type PartitionImage,
-  RESTORE_RESOURCE,
-} from '@millrace/metadata'
+import { type ImageChanges, type PartitionImage, type TableName } from '@millrace/metadata'
+
+const RESTORE_TABLES = new Set<TableName>(['restoreAttempt', 'restoreSource', 'restoreTopicSource'])
 
 /** What several metadata entries changed in the image. Listeners see only its latest state. */
 export class MetadataDelta {
@@ -15,6 +11,7 @@ export class MetadataDelta {
   readonly topicConfigs = new Set<string>()
   /** Names by topic id. */
   readonly deletedTopics = new Map<Uuid, string>()
+  private hasRestoreChanges = false
   private readonly brokerConfigs = new Set<string>()
   private readonly touched = new Map<Uuid, Set<number>>()
 
@@ -28,8 +25,8 @@ export class MetadataDelta {
     for (const broker of changes.brokers) this.brokers.add(broker)
     for (const { kind, name } of changes.configs)
       if (kind === 'topic') this.topicConfigs.add(name)
-      else if (kind === 'broker' && !isBalancerResource({ kind, name }) && !isGenerationResource({ kind, name }))
-        this.configs = true
+      else if (kind === 'broker') this.configs = true
+    for (const table of changes.tables ?? []) this.hasRestoreChanges ||= RESTORE_TABLES.has(table)
   }
 
   /** The changed partitions that still exist, as they are now. */
@@ -48,7 +45,7 @@ export class MetadataDelta {
 
   /** Whether the settings of this broker have changed, or the defaults of all brokers. */
   reconfigures(brokerId: number): boolean {
-    return ['', String(brokerId), RESTORE_RESOURCE.name].some((name) => this.brokerConfigs.has(name))
+    return this.hasRestoreChanges || ['', String(brokerId)].some((name) => this.brokerConfigs.has(name))
   }
 
   /** Topics with new or changed partitions. */

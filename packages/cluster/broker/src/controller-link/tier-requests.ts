@@ -1,6 +1,6 @@
 import { ErrorCode, type Timer, type Timers, type Uuid } from '@millrace/base'
-import type { TierCommit } from '@millrace/metadata'
-import { type BrokerFrame, type ControllerFrame, TIERED_STORAGE_SINCE } from '@millrace/rpc'
+import { type TierCommit, supports } from '@millrace/metadata'
+import { type BrokerFrame, type ControllerFrame } from '@millrace/rpc'
 
 type Reply = Extract<ControllerFrame, { kind: 'tiersReply' }>
 type Done = (error: ErrorCode) => void
@@ -120,7 +120,7 @@ export class TierRequests {
 
   private flush(): void {
     if (this.batch !== null || this.pending.size === 0) return
-    if (this.deps.session.controllerVersion < TIERED_STORAGE_SINCE) {
+    if (!supports(this.deps.session.controllerVersion, 'tieredStorage')) {
       for (const request of Array.from(this.pending)) this.finish(request, ErrorCode.UNSUPPORTED_VERSION)
       // A callback may have added a request.
       return this.deps.timers.endOfTurn(() => this.flush())

@@ -16,7 +16,7 @@ type FilterResult = DeleteAclsResponse['filterResults'][number]
 
 /** Creates ACLs, each independently. */
 export const createAcls: AdminHandler<CreateAclsRequest, CreateAclsResponse> = (deps, { creations }, reply) => {
-  const problem = upgradeProblem(deps)
+  const problem = upgradeProblem(deps, 'security')
   if (problem !== null) return reply({ throttleTimeMs: 0, results: creations.map(() => toResult(problem)) }, -1)
   const parsed = creations.map((one) => tryParse(() => decodeAcl(one)))
   deps.proposals.submit({ kind: 'createAcls', acls: parsed.filter(isParsed) }, (outcomes, index) => {

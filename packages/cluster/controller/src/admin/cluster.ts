@@ -1,4 +1,5 @@
 import { ErrorCode } from '@millrace/base'
+import type { Outcome } from '@millrace/metadata'
 import type {
   DescribeQuorumRequest,
   DescribeQuorumResponse,
@@ -7,10 +8,8 @@ import type {
   UpdateFeaturesRequest,
   UpdateFeaturesResponse,
 } from '@millrace/protocol'
-import { SHARE_GROUPS_SINCE } from '@millrace/rpc'
 import type { QuorumReplica, QuorumStatus } from '../quorum/types.ts'
 import type { AdminHandler } from './handler.ts'
-import { outdatedNodes } from './outdated-nodes.ts'
 
 /** Removes a broker from the metadata. A running broker registers again. */
 export const unregisterBroker: AdminHandler<UnregisterBrokerRequest, UnregisterBrokerResponse> = (
@@ -86,7 +85,7 @@ function unknown(partitionIndex: number): Topics[number]['partitions'][number] {
 const SINGLE_RESULT_SINCE = 2
 const SAFE_DOWNGRADE = 2
 
-/** Updates all features or none. Only `share.version` has more than one level. */
+/** Updates all features or none. Raising `millrace.version` finalizes an upgrade. */
 export const updateFeatures: AdminHandler<UpdateFeaturesRequest, UpdateFeaturesResponse> = (
   deps,
   { featureUpdates, validateOnly },
@@ -98,11 +97,17 @@ export const updateFeatures: AdminHandler<UpdateFeaturesRequest, UpdateFeaturesR
     level: maxVersionLevel,
     upgradeType: allowDowngrade ? SAFE_DOWNGRADE : upgradeType,
   }))
-  const request = { updates, outdatedNodes: outdatedNodes(deps, SHARE_GROUPS_SINCE), validateOnly }
-  deps.proposals.submit({ kind: 'updateFeatures', ...request }, (outcome, index) => {
+  const request = { updates, controllerLevels: deps.quorum.controllerLevels, validateOnly }
+  const { image, log } = deps
+  const before = image.finalizedLevel
+  const decided = (): void => {
+    if (image.finalizedLevel !== before) log.info({ metadataLevel: image.finalizedLevel }, 'finalizing the upgrade')
+  }
+  const respond = (outcome: Outcome | null, index: number): void => {
     if (outcome === null) return reply(null, index)
     const done = outcome.error === ErrorCode.NONE && version < SINGLE_RESULT_SINCE ? featureUpdates : []
     const results = done.map(({ feature }) => ({ feature, errorCode: ErrorCode.NONE, errorMessage: null }))
     reply({ throttleTimeMs: 0, errorCode: outcome.error, errorMessage: outcome.message, results }, index)
-  })
+  }
+  deps.proposals.submit({ kind: 'updateFeatures', ...request }, respond, { decided })
 }

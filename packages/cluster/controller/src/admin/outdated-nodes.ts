@@ -1,32 +1,18 @@
 import { ErrorCode } from '@millrace/base'
-import type { Outcome } from '@millrace/metadata'
-import { SECURITY_RECORDS_SINCE, SHARE_GROUPS_SINCE } from '@millrace/rpc'
+import { describeOutdatedNodes, type LevelFeature, levelOfFeature, nodesBelow, type Outcome } from '@millrace/metadata'
 import type { AdminDeps } from './handler.ts'
 
-/** Controllers and brokers, connected or registered, that run an older version of the inter-node protocol than this. */
+/** The IDs of the connected controllers and registered brokers whose release lacks the feature. */
 export function outdatedNodes(
   { quorum, image }: Pick<AdminDeps, 'quorum' | 'image'>,
-  since: number,
+  feature: LevelFeature,
 ): readonly number[] {
-  const brokers = [...image.brokers.values()].filter(({ protocolVersion }) => protocolVersion < since)
-  return [...new Set([...quorum.controllersOlderThan(since), ...brokers.map(({ id }) => id)])]
+  return nodesBelow(image, quorum.controllerLevels, levelOfFeature(feature))
 }
 
-/**
- * Why no ACL, credential or quota can be stored yet; null if it can. During a rolling upgrade the nodes of the older release could not read
- * the metadata log any more.
- */
-export function upgradeProblem(deps: AdminDeps): Outcome | null {
-  const outdated = outdatedNodes(deps, SECURITY_RECORDS_SINCE)
+/** The response to a request that needs this feature while a node lacks it, or null if all nodes have it. */
+export function upgradeProblem(deps: AdminDeps, feature: LevelFeature): (Outcome & { message: string }) | null {
+  const outdated = outdatedNodes(deps, feature)
   if (outdated.length === 0) return null
-  const message = `ACLs, credentials and quotas can only be stored when all nodes run a release that supports them: upgrade ${outdated.join(', ')}, or unregister brokers that are gone`
-  return { error: ErrorCode.UNSUPPORTED_VERSION, message }
-}
-
-/** Why share groups cannot be used yet; null if they can. A broker of an older release would not serve the partitions of their state topic. */
-export function shareUpgradeProblem(deps: AdminDeps): Outcome | null {
-  const outdated = outdatedNodes(deps, SHARE_GROUPS_SINCE)
-  if (outdated.length === 0) return null
-  const message = `share groups can only be used when all nodes run a release that supports them: upgrade ${outdated.join(', ')}, or unregister brokers that are gone`
-  return { error: ErrorCode.UNSUPPORTED_VERSION, message }
+  return { error: ErrorCode.UNSUPPORTED_VERSION, message: describeOutdatedNodes(feature, outdated) }
 }

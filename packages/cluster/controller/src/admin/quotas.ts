@@ -11,7 +11,9 @@ export const alterClientQuotas: AdminHandler<AlterClientQuotasRequest, AlterClie
   { entries, validateOnly },
   reply,
 ) => {
-  const needsUpgrade = entries.some(({ ops }) => ops.some(({ remove }) => !remove)) ? upgradeProblem(deps) : null
+  const needsUpgrade = entries.some(({ ops }) => ops.some(({ remove }) => !remove))
+    ? upgradeProblem(deps, 'security')
+    : null
   const request = {
     kind: 'alterQuotas',
     changes: entries,

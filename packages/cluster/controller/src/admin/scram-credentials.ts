@@ -18,7 +18,7 @@ export const alterUserScramCredentials: AdminHandler<
   AlterUserScramCredentialsRequest,
   AlterUserScramCredentialsResponse
 > = (deps, { deletions, upsertions }, reply) => {
-  const problem = upsertions.length > 0 ? upgradeProblem(deps) : null
+  const problem = upsertions.length > 0 ? upgradeProblem(deps, 'security') : null
   const changes: ScramChange[] = [
     ...deletions.map(({ name, mechanism }) => ({ user: name, mechanism: mechanismName(mechanism), credential: null })),
     ...upsertions.map((one) => ({

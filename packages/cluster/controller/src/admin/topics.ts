@@ -12,7 +12,7 @@ import type {
 } from '@millrace/protocol'
 import type { AdminHandler, AdminDeps } from './handler.ts'
 import { OVER_QUOTA } from './mutation-quota.ts'
-import { shareUpgradeProblem } from './outdated-nodes.ts'
+import { upgradeProblem } from './outdated-nodes.ts'
 
 /** The first versions whose clients understand THROTTLING_QUOTA_EXCEEDED (KIP-599). */
 const STRICT_QUOTA_SINCE = { createTopics: 6, deleteTopics: 5, createPartitions: 3 }
@@ -27,7 +27,7 @@ export const createTopics: AdminHandler<CreateTopicsRequest, CreateTopicsRespons
 ) => {
   const { mutationQuota } = deps
   const usual = Number(brokerConfigValue(deps.properties, 'num.partitions'))
-  const tooEarly = requested.some(({ name }) => name === SHARE_STATE_TOPIC) ? shareUpgradeProblem(deps) : null
+  const tooEarly = requested.some(({ name }) => name === SHARE_STATE_TOPIC) ? upgradeProblem(deps, 'shareGroups') : null
   const possible = requested.filter(({ name }) => tooEarly === null || name !== SHARE_STATE_TOPIC)
   const { allowed, refused, complete } = mutationQuota.admit(possible, {
     countPartitions: ({ assignments, numPartitions }) =>

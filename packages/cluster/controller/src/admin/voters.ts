@@ -5,10 +5,9 @@ import type {
   RemoveRaftVoterRequest,
   RemoveRaftVoterResponse,
 } from '@millrace/protocol'
-import { CONTROLLERS_LEARNED_SINCE } from '@millrace/rpc'
 import type { ChangeOutcome } from '../quorum/types.ts'
 import type { AdminHandler, AdminDeps, Reply } from './handler.ts'
-import { outdatedNodes } from './outdated-nodes.ts'
+import { upgradeProblem } from './outdated-nodes.ts'
 
 type Request = Pick<AddRaftVoterRequest, 'clusterId' | 'voterId' | 'voterDirectoryId'>
 type Response = AddRaftVoterResponse | RemoveRaftVoterResponse
@@ -70,10 +69,7 @@ function requestProblem(deps: AdminDeps, request: Request): Problem | null {
     const message = 'the request needs the id of a controller and of its metadata directory'
     return { error: ErrorCode.INVALID_REQUEST, message }
   }
-  const outdated = outdatedNodes(deps, CONTROLLERS_LEARNED_SINCE)
-  if (outdated.length === 0) return null
-  const message = `the controllers can only be changed when all nodes run a release that supports it: upgrade ${outdated.join(', ')}, or unregister brokers that are gone`
-  return { error: ErrorCode.UNSUPPORTED_VERSION, message }
+  return upgradeProblem(deps, 'voterChanges')
 }
 
 function listenersProblem({ listeners }: AddRaftVoterRequest): Problem | null {

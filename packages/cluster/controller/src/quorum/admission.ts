@@ -1,6 +1,7 @@
 import { type Address, isUuid, type Uuid } from '@millrace/base'
 import type { VoterAddress } from '@millrace/raft'
-import { CONTROLLERS_LEARNED_SINCE, type Hello } from '@millrace/rpc'
+import { type Hello } from '@millrace/rpc'
+import { describeLevelGap, supports } from '@millrace/metadata'
 import { describeConflict } from './node-ids.ts'
 
 /** What a node knows of itself when another controller connects. */
@@ -33,10 +34,10 @@ export function rejectionReason(host: Host, hello: Hello, id: number): string | 
   // Two nodes with different lists could otherwise create two clusters.
   if (hello.blank && !host.isMember && !host.configured.some((voter) => voter.id === id))
     return `node ${id} is not in controller.quorum.voters of node ${host.nodeId}, and neither belongs to a cluster yet`
-  if (hello.version < CONTROLLERS_LEARNED_SINCE && host.voterChanges)
+  if (!supports(hello.version, 'voterChanges') && host.voterChanges)
     return `node ${id} runs an older release, which does not know the current controllers: upgrade it`
   if (hello.version < host.oldestReader)
-    return `node ${id} runs an older release, which cannot read the metadata log any more: upgrade it`
+    return `node ${id} runs an older release, which cannot read the metadata log any more, because ${describeLevelGap(hello.version, host.oldestReader)}`
   return clusterMismatch(host, hello)
 }
 

@@ -131,8 +131,9 @@ class QuorumNode implements Quorum {
     return this.#connections.currentAddress(id)
   }
 
-  controllersOlderThan(version: number): readonly number[] {
-    return this.#connections.all.filter(({ hello }) => Number(hello?.version) < version).map(({ id }) => id)
+  get controllerLevels(): ReadonlyMap<number, number | null> {
+    const others = [...this.currentControllers, ...this.#connections.all].filter(({ id }) => id !== this.#config.nodeId)
+    return new Map(others.map(({ id }) => [id, this.#connections.of(id)?.hello?.version ?? null]))
   }
 
   get raft(): RaftView | null {
@@ -233,12 +234,6 @@ class QuorumNode implements Quorum {
   }
 
   // Connections.
-
-  get absentControllers(): readonly number[] {
-    return this.currentControllers
-      .map(({ id }) => id)
-      .filter((id) => id !== this.#config.nodeId && this.#connections.of(id) === null)
-  }
 
   /** The ids of the first voters. A node that has lost that record assumes those of its settings. */
   get #initialVoters(): readonly number[] {

@@ -26,7 +26,7 @@ export interface QuorumConfig {
   readonly electionTimeoutMs: number
   readonly heartbeatMs: number
   readonly snapshotMaxBytes: number
-  /** The oldest version of the inter-node protocol that can read the committed entries; all can, by default. */
+  /** The metadata level that another controller must support. By default, any level is accepted. */
   readonly oldestReader?: () => number
 }
 
@@ -118,10 +118,8 @@ export interface Quorum {
   readonly currentControllers: readonly VoterAddress[]
   /** The address that a controller advertises. While it is not connected, the last known one, which may be stale. */
   addressOf(id: number): Address | null
-  /** The connected controllers that run an older version of the inter-node protocol than this. */
-  controllersOlderThan(version: number): readonly number[]
-  /** The intended voters that are not connected, so that their release is unknown. */
-  readonly absentControllers: readonly number[]
+  /** The metadata level that each other controller supports, by node ID. It is null for a voter that is not connected. */
+  readonly controllerLevels: ReadonlyMap<number, number | null>
   readonly status: QuorumStatus
   /** The state of this member's Raft machine, for checks; null before the member belongs to a cluster. */
   readonly raft: RaftView | null

@@ -5,6 +5,7 @@ import { expect, test } from 'vitest'
 import { Connections } from '../../src/quorum/connections.ts'
 import type { QuorumConfig } from '../../src/quorum/types.ts'
 import { Cluster, helloOf } from './cluster.ts'
+import type { Quorum } from '../../src/index.ts'
 
 const [OWN_ID, OTHER_ID] = ['AAAAAAAAAAAAAAAAAAAAAQ', 'AAAAAAAAAAAAAAAAAAAAAg']
 
@@ -44,13 +45,13 @@ test('a controller is absent until it connects again', async () => {
   cluster.start(...cluster.ids)
   await cluster.commit('first')
   const { quorum } = cluster.member(1)
-  expect(quorum.absentControllers).toEqual([])
+  expect(absentControllers(quorum)).toEqual([])
   cluster.kill(3)
-  await cluster.until(() => quorum.absentControllers.length > 0, 'an absent controller')
-  expect(quorum.absentControllers).toEqual([3])
+  await cluster.until(() => absentControllers(quorum).length > 0, 'an absent controller')
+  expect(absentControllers(quorum)).toEqual([3])
   cluster.start(3)
   await cluster.commit('second')
-  await cluster.until(() => quorum.absentControllers.length === 0, 'all controllers')
+  await cluster.until(() => absentControllers(quorum).length === 0, 'all controllers')
 })
 
 test('a node disconnects older controllers when it finds that they cannot read its log, as after loading a snapshot', async () => {
@@ -60,6 +61,10 @@ test('a node disconnects older controllers when it finds that they cannot read i
   await cluster.commit('first')
   const { id, quorum } = await cluster.leads()
   oldestReaders.set(id, PROTOCOL_VERSION + 1)
-  await cluster.until(() => quorum.absentControllers.length === 2, 'no connection to the older controllers')
-  expect(quorum.absentControllers).toEqual(cluster.ids.filter((other) => other !== id))
+  await cluster.until(() => absentControllers(quorum).length === 2, 'no connection to the older controllers')
+  expect(absentControllers(quorum)).toEqual(cluster.ids.filter((other) => other !== id))
 })
+
+function absentControllers({ controllerLevels }: Quorum): readonly number[] {
+  return [...controllerLevels.keys()].filter((id) => controllerLevels.get(id) === null)
+}

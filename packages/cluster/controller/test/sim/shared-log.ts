@@ -112,12 +112,8 @@ export class Member implements Quorum {
     log.members.set(id, this)
   }
 
-  get absentControllers(): readonly number[] {
-    return []
-  }
-
-  controllersOlderThan(): readonly number[] {
-    return []
+  get controllerLevels(): ReadonlyMap<number, number | null> {
+    return new Map()
   }
 
   addressOf(): null {

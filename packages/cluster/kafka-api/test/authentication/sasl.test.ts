@@ -46,7 +46,7 @@ function clusterOf(users: Readonly<Record<string, ScramCredential>>, secret: str
   const image = new FakeImage()
   for (const [user, stored] of Object.entries(users))
     image.scramUsers.set(user, new Map<ScramMechanism, ScramCredential>([['SCRAM-SHA-256', stored]]))
-  if (secret !== null) image.set({ kind: 'broker', name: 'logins' }, 'login.secret', secret)
+  if (secret !== null) image.table('loginSecret').set('', { secret })
   return image
 }
 
@@ -255,7 +255,7 @@ test('the password of the file is no longer valid once the cluster had one for t
   image.scramUsers.set('admin', new Map<ScramMechanism, ScramCredential>([['SCRAM-SHA-256', BOB]]))
   expect(logIn()).toBe(false)
   image.scramUsers.delete('admin')
-  image.set({ kind: 'broker', name: 'removed users' }, 'admin', '')
+  image.table('removedUser').set('admin', {})
   expect(logIn()).toBe(false)
 })
 

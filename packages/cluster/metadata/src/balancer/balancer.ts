@@ -14,6 +14,7 @@ import type { BalancerProgress, Goal, Pass } from './progress.ts'
 import { balancerSettings, type BalancerSettings, balancerState, type BalancerStatus } from './stored.ts'
 import { moveKey, auditRecords, OFF, stateRecords } from './stored.ts'
 import { ScanOrder } from './scan-order.ts'
+import { supports } from '../levels.ts'
 
 type Request = RequestOf<'balanceReplicas'>
 
@@ -89,8 +90,9 @@ class Step {
 
   /** A leader of an older release would not throttle the moves. */
   private upgradeProblem(): string | null {
-    const { oldestProtocol } = this.request
-    const older = [...this.state.brokers.values()].filter((one) => !one.fenced && one.protocolVersion < oldestProtocol)
+    const older = [...this.state.brokers.values()].filter(
+      (one) => !one.fenced && !supports(one.protocolVersion, 'balancer'),
+    )
     return older.length === 0 ? null : `${brokersText(older)} not upgraded yet`
   }
 
@@ -213,10 +215,10 @@ class Step {
 
   private note(): readonly MetadataRecord[] {
     const { changes } = this.moves
-    const { wallMs: atMs, controller, oldestProtocol } = this.request
+    const { wallMs: atMs, controller } = this.request
     if (changes.length === 0) return []
     const [writer] = [...this.state.brokers.values()]
-      .filter((one) => isActive(one) && one.protocolVersion >= oldestProtocol)
+      .filter((one) => isActive(one) && supports(one.protocolVersion, 'balancer'))
       .toSorted((a, b) => a.id - b.id)
     if (writer === undefined) return []
     return auditRecords(this.state, { atMs, controller, writer: { id: writer.id, epoch: writer.epoch }, changes })

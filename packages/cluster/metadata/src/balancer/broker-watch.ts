@@ -3,7 +3,7 @@ import { isActive } from '../partition-decider.ts'
 import { isCordoned } from '../log-dirs.ts'
 import type { ImageState } from '../state.ts'
 import type { SeenBroker } from './progress.ts'
-import { balancerState, type BalancerSettings } from './stored.ts'
+import { isLostBroker, type BalancerSettings } from './stored.ts'
 
 /** Cancelled moves free a full disk again. Without this pause the same partitions would fill it over and over. */
 const FULL_PAUSE_MS = 3_600_000
@@ -79,7 +79,7 @@ export class BrokerWatch {
     const isUp = isActive(broker)
     const missedSinceMs = isUp || this.outage !== null ? null : (before?.missedSinceMs ?? nowMs)
     const isOverdue = missedSinceMs !== null && nowMs - missedSinceMs >= settings.replaceAfterMs
-    const wasLost = balancerState(state).lost.has(id) && Number.isFinite(settings.replaceAfterMs)
+    const wasLost = isLostBroker(state, id) && Number.isFinite(settings.replaceAfterMs)
     if (settings.isEnabled && !isUp && (isOverdue || wasLost)) this.lost.add(id)
     const isFull = broker.fullDirectories.length > 0
     this.seen.set(id, {

@@ -64,8 +64,6 @@ export interface BalancerStep {
     readonly wallMs: number
     /** The node id of the controller. */
     readonly controller: number
-    /** The first inter-node protocol whose brokers throttle the moves. */
-    readonly oldestProtocol: number
   }
   response: {
     readonly progress: BalancerProgress

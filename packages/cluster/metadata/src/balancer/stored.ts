@@ -1,4 +1,4 @@
-import { getOrInsert, type Uuid } from '@millrace/base'
+import type { Uuid } from '@millrace/base'
 import {
   brokerConfigValue,
   mergeLayers,
@@ -7,19 +7,13 @@ import {
   parseInteger,
   type Properties,
 } from '@millrace/settings'
-import type { ClusterImage, ConfigResource, PartitionImage } from '../image.ts'
-import type { MetadataRecord } from '../records.ts'
-import { configRecord } from '../snapshot.ts'
+import type { ClusterImage, PartitionImage } from '../image.ts'
+import { type MetadataRecord, rowRecord } from '../records.ts'
 import type { BalancerChange } from './progress.ts'
+import { ONLY_ROW, type TableName, type TableRows } from '../table-records.ts'
 
-type Configs = Pick<ClusterImage, 'configs'>
+type Tables = Pick<ClusterImage, 'table'>
 
-// The state is stored as settings, because nodes of all releases can read those and keep them in their snapshots. No client can read or
-// change these resources, because their names are not the ids of brokers.
-const STATE = { kind: 'broker', name: 'balancer' } as const
-const NOTES = { kind: 'broker', name: 'balancer-notes' } as const
-const MOVE = 'move/'
-const LOST = 'lost/'
 /** A note stays for this many later ones, which is far longer than its broker needs to see it. */
 const KEPT_NOTES = 50
 
@@ -58,8 +52,6 @@ export interface BalancerState {
   readonly status: BalancerStatus
   /** By {@link moveKey}. */
   readonly moves: ReadonlyMap<string, BalancerMove>
-  /** The brokers that have been down for too long. */
-  readonly lost: ReadonlySet<number>
   /** The rate of the moves. The controller publishes it, so that it is the same for all brokers whatever their files say. */
   readonly bytesPerSecond: number
 }
@@ -76,7 +68,7 @@ export interface BalancerAuditEntry {
 export const OFF: BalancerStatus = { state: 'off', reason: null }
 
 /** The cluster-wide settings, or else those in the controller's file. */
-export function balancerSettings(image: Configs, file: Properties): BalancerSettings {
+export function balancerSettings(image: Pick<ClusterImage, 'configs'>, file: Properties): BalancerSettings {
   const properties = mergeLayers(image.configs({ kind: 'broker', name: '' }), file)
   const text = (name: string): string => brokerConfigValue(properties, `auto.balance.${name}`)
   const replaceAfterMs = parseInteger(text('replace.after.ms'))
@@ -91,14 +83,9 @@ export function balancerSettings(image: Configs, file: Properties): BalancerSett
   }
 }
 
-/** Whether this resource holds state of the balancer rather than settings. */
-export function isBalancerResource({ kind, name }: ConfigResource): boolean {
-  return kind === 'broker' && (name === STATE.name || name === NOTES.name)
-}
-
 /** The key of a partition in {@link BalancerState.moves}. */
 export function moveKey({ topicId, partition }: Pick<BalancerMove, 'topicId' | 'partition'>): string {
-  return `${MOVE}${topicId}/${partition}`
+  return `${topicId}/${partition}`
 }
 
 /** Whether a new replica of a move gets records now. Only then does it take a slot among the moves, and a share of their rate. */
@@ -110,59 +97,66 @@ export function isCopyingTo(
   return leader !== -1 && !isr.includes(id) && image.brokers.get(id)?.fenced === false
 }
 
-/** Each change replaces the map of a resource, so a map is parsed only once. */
-const PARSED = new WeakMap<Properties, BalancerState>()
-
 /** The state of the balancer in this image. */
-export function balancerState(image: Configs): BalancerState {
-  const stored = image.configs(STATE)
-  return getOrInsert(PARSED, stored, () => parseState(stored))
+export function balancerState(image: Tables): BalancerState {
+  return {
+    status: (image.table('balancerStatus').get(ONLY_ROW) as BalancerStatus | undefined) ?? OFF,
+    moves: image.table('balancerMove'),
+    bytesPerSecond: image.table('balancerRate').get(ONLY_ROW)?.bytesPerSecond ?? Number.POSITIVE_INFINITY,
+  }
 }
 
-function parseState(stored: Properties): BalancerState {
-  const moves = new Map<string, BalancerMove>()
-  const lost = new Set<number>()
-  for (const [key, value] of stored)
-    if (key.startsWith(MOVE)) moves.set(key, JSON.parse(value) as BalancerMove)
-    else if (key.startsWith(LOST)) lost.add(Number(value))
-  const status = stored.get('status')
-  const bytesPerSecond = Number(stored.get('rate') ?? Number.POSITIVE_INFINITY)
-  return { status: status === undefined ? OFF : (JSON.parse(status) as BalancerStatus), moves, lost, bytesPerSecond }
+/** Whether the balancer has recorded that this broker was down for too long. */
+export function isLostBroker(image: Tables, brokerId: number): boolean {
+  return image.table('balancerLostBroker').has(String(brokerId))
 }
 
 /** The records that replace the stored state by this one. A balancer that is off and has no moves stores nothing. */
-export function stateRecords(image: Configs, state: BalancerState): readonly MetadataRecord[] {
-  const next = new Map<string, string>()
-  if (state.status.state !== 'off') next.set('status', JSON.stringify(state.status))
-  if (state.moves.size > 0) next.set('rate', String(state.bytesPerSecond))
-  for (const id of state.lost) next.set(`${LOST}${id}`, String(id))
-  for (const [key, move] of state.moves) next.set(key, JSON.stringify(move))
-  const stored = image.configs(STATE)
+export function stateRecords(
+  image: Tables,
+  { status, moves, lost, bytesPerSecond }: BalancerState & { readonly lost: ReadonlySet<number> },
+): readonly MetadataRecord[] {
+  const lostRows = Array.from(lost, (brokerId) => [String(brokerId), { brokerId }] as const)
   return [
-    ...[...stored.keys()].filter((key) => !next.has(key)).map((key) => configRecord(STATE, key, null)),
-    ...[...next]
-      .filter(([key, value]) => stored.get(key) !== value)
-      .map(([key, value]) => configRecord(STATE, key, value)),
+    ...replaceRows(image, 'balancerStatus', status.state === 'off' ? [] : [[ONLY_ROW, status]]),
+    ...replaceRows(image, 'balancerRate', moves.size === 0 ? [] : [[ONLY_ROW, { bytesPerSecond }]]),
+    ...replaceRows(image, 'balancerLostBroker', lostRows),
+    ...replaceRows(image, 'balancerMove', moves),
   ]
+}
+
+/** The records after which a table has exactly these rows. The rows must not contain objects. */
+function* replaceRows<N extends TableName>(
+  image: Tables,
+  name: N,
+  rows: Iterable<readonly [string, TableRows[N]]>,
+): Iterable<MetadataRecord> {
+  const stored = image.table(name)
+  const next = new Map(rows)
+  for (const key of stored.keys()) if (!next.has(key)) yield rowRecord(name, key, null)
+  for (const [key, row] of next) {
+    const fields = Object.keys(row)
+    if (JSON.stringify(stored.get(key), fields) !== JSON.stringify(row, fields)) yield rowRecord(name, key, row)
+  }
 }
 
 /** The latest notes whose number is above `after`, the oldest first. */
 export function balancerAuditEntries(
-  image: Configs,
+  image: Tables,
   after: number,
 ): readonly (BalancerAuditEntry & { readonly number: number })[] {
-  return [...image.configs(NOTES)]
+  return [...image.table('balancerAudit')]
     .filter(([number]) => Number(number) > after)
-    .map(([number, note]) => ({ ...(JSON.parse(note) as BalancerAuditEntry), number: Number(number) }))
+    .map(([number, note]) => ({ ...note, number: Number(number) }))
     .toSorted((a, b) => a.number - b.number)
 }
 
 /** The records that add a note and remove the oldest. */
-export function auditRecords(image: Configs, note: BalancerAuditEntry): readonly MetadataRecord[] {
-  const numbers = [...image.configs(NOTES).keys()].map(Number)
+export function auditRecords(image: Tables, note: BalancerAuditEntry): readonly MetadataRecord[] {
+  const numbers = [...image.table('balancerAudit').keys()].map(Number)
   const next = Math.max(0, ...numbers) + 1
   return [
-    ...numbers.filter((one) => one <= next - KEPT_NOTES).map((one) => configRecord(NOTES, String(one), null)),
-    configRecord(NOTES, String(next), JSON.stringify(note)),
+    ...numbers.filter((one) => one <= next - KEPT_NOTES).map((one) => rowRecord('balancerAudit', String(one), null)),
+    rowRecord('balancerAudit', String(next), note),
   ]
 }

@@ -1,7 +1,6 @@
 import { pluralize, INTERNAL_TOPICS, isInternalTopic, type MillraceError } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
-import { type ClusterImage, isCordoned } from '@millrace/metadata'
-import { RESTORE_POINTS_SINCE } from '@millrace/rpc'
+import { type ClusterImage, isCordoned, brokersWithout } from '@millrace/metadata'
 import {
   type ConfigKey,
   mergeLayers,
@@ -68,7 +67,7 @@ export function withoutMirroring(settings: Properties): Properties {
 
 /** Whether some brokers run a release without restore points. */
 export function hasOlderBrokers(image: ClusterImage): boolean {
-  return [...image.brokers.values()].some(({ protocolVersion }) => protocolVersion < RESTORE_POINTS_SINCE)
+  return brokersWithout(image, 'restorePoints').length > 0
 }
 
 /** Those brokers would let clients write to the logs that are being loaded. */

@@ -11,6 +11,7 @@ import {
   NO_TIER_HEAD,
   type RestoredTopic,
   type RestoreStep,
+  settingForm,
 } from '@millrace/metadata'
 import { RestoreMetadataApi } from '@millrace/protocol'
 import { RESTORE_GAP } from '@millrace/tiering'
@@ -23,8 +24,10 @@ const TRIES = 3
 /** Resolves when this broker's image has the step. */
 export async function sendStep(controller: ControllerLink, step: RestoreStep): Promise<void> {
   const { key, request, response } = RestoreMetadataApi
-  const topics = step.topics.map((topic) => ({ ...topic, records: encodeBatch(topic.records) }))
-  const body = encodeToBytes(request, 0, { ...step, records: encodeBatch(step.records), topics })
+  // The active controller may run Millrace 0.1. A finalized one converts the records.
+  const encode = (records: readonly MetadataRecord[]): Uint8Array => encodeBatch(records.map(settingForm))
+  const topics = step.topics.map((topic) => ({ ...topic, records: encode(topic.records) }))
+  const body = encodeToBytes(request, 0, { ...step, records: encode(step.records), topics })
   for (let tries = 1; ; tries++) {
     const answer = await new Promise<Uint8Array | ErrorCode>((resolve) =>
       controller.forward(

@@ -1,6 +1,5 @@
 import { SHARE_STATE_TOPIC } from '@millrace/base'
-import type { PartitionImage } from '@millrace/metadata'
-import { SHARE_GROUPS_SINCE } from '@millrace/rpc'
+import { type PartitionImage, brokersWithout } from '@millrace/metadata'
 import { brokerConfigValue, parseInteger } from '@millrace/settings'
 import { statePartition, type StateRequest, type StateResult, StateShard } from '@millrace/share'
 import type { MetadataDelta } from '../../controller-link/metadata-delta.ts'
@@ -83,13 +82,13 @@ export class ShareCoordinator {
   /** The controller checks this too, unless it runs an older release itself. */
   private isUpgraded(): boolean {
     const { image, world } = this.broker
-    const outdated = [...image.brokers.values()].filter(({ protocolVersion }) => protocolVersion < SHARE_GROUPS_SINCE)
+    const outdated = brokersWithout(image, 'shareGroups')
     if (outdated.length === 0) return true
     const nowUs = world.clock.monotonicUs()
     if (nowUs - this.warnedUs < WARNING_INTERVAL_US) return false
     this.warnedUs = nowUs
     world.log.warn(
-      { brokers: outdated.map(({ id }) => id) },
+      { brokers: outdated },
       'share groups are not available until all brokers run a release that supports them: upgrade these brokers, or unregister those that are gone',
     )
     return false

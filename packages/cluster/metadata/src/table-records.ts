@@ -1,0 +1,62 @@
+// The small tables in which the cluster keeps its own state. Each has a record type, which sets the row of a key or
+// removes it. A table whose comment names no key has a single row, with the empty key.
+import { array, bool, float64, int32, int64, nullableString, nullableStruct, record } from '@millrace/codec'
+import { type FieldMap, type RecordSchema, string, struct, type StructOf, type TypeOf, uuid } from '@millrace/codec'
+
+/** The value of a table's record. A null row removes the key. */
+export interface RowChange<Row> {
+  readonly key: string
+  readonly row: Row | null
+}
+
+function table<const N extends string, const F extends FieldMap>(
+  type: number,
+  name: N,
+  fields: F,
+): RecordSchema<RowChange<StructOf<F>>, N> {
+  return record({ type, name, versions: [0, 0], flexible: 0, fields: { key: string, row: nullableStruct(fields) } })
+}
+
+const move = { topicId: uuid, partition: int32, from: array(int32), to: array(int32) }
+
+/** The record types of the tables, in the order of a snapshot. */
+export const TABLE_RECORDS = [
+  table(23, 'backupDefault', { coversAllTopics: bool }),
+  table(24, 'loginSecret', { secret: string }),
+  // The key is the name of the user.
+  table(25, 'removedUser', {}),
+  // The key is `BROKER:PATH`.
+  table(26, 'logDir', { directoryId: string, path: string, freeBytes: float64, isCordonedInFile: bool }),
+  table(27, 'balancerStatus', { state: string, reason: nullableString }),
+  table(28, 'balancerRate', { bytesPerSecond: float64 }),
+  // The key is the ID of the broker.
+  table(29, 'balancerLostBroker', { brokerId: int32 }),
+  // The key is `TOPIC_ID/PARTITION`.
+  table(30, 'balancerMove', { ...move, sinceMs: float64 }),
+  // The key is a sequence number.
+  table(31, 'balancerAudit', {
+    atMs: float64,
+    controller: int32,
+    writer: struct({ id: int32, epoch: int64 }),
+    changes: array(struct({ ...move, topic: string, reason: string })),
+  }),
+  // The key is the ID of the broker.
+  table(32, 'tierLocation', { location: string }),
+  table(33, 'tierGeneration', { generation: int64 }),
+  // The key is `TOPIC_ID/PARTITION`.
+  table(34, 'tierHolds', { holds: array(struct({ belowEpoch: int64, aboveVersion: int64 })) }),
+  table(35, 'restoreAttempt', { attempt: string }),
+  table(36, 'restoreSource', { point: string, isLoaded: bool }),
+  // The key is the ID of the new topic.
+  table(37, 'restoreTopicSource', { point: string, topic: string }),
+] as const
+
+type TableSchema = (typeof TABLE_RECORDS)[number]
+/** The name of a table, and of its record. */
+export type TableName = TableSchema['name']
+/** The type of the rows of each table. */
+export type TableRows = { [S in TableSchema as S['name']]: NonNullable<TypeOf<S>['row']> }
+
+export const TABLE_NAMES: readonly TableName[] = TABLE_RECORDS.map(({ name }) => name)
+/** The key in a table with a single row. */
+export const ONLY_ROW = ''
