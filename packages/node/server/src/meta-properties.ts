@@ -6,6 +6,8 @@ import { parseProperties } from './properties.ts'
 /** The file that marks a directory as a log directory and has its ids. */
 export const META = 'meta.properties'
 const FORMAT = 'millrace-1'
+/** Millrace 0.1 refuses a directory with another format before it opens anything in it, and prints this text. */
+const FINALIZED_FORMAT = 'millrace-2 (finalized by Millrace 0.2)'
 
 /** A log directory of this node at its last start. */
 export interface KnownDirectory {
@@ -21,6 +23,8 @@ export interface MetaProperties {
   readonly clusterId: Uuid | null
   /** All log directories of the node, so that a missing one can be identified by the others. Empty if there is only one. */
   readonly known: readonly KnownDirectory[]
+  /** Whether the directory has the metadata log of a finalized cluster. */
+  readonly isFinalized?: boolean
 }
 
 /** Reads the meta.properties of a directory; null if it has none. Rejects if the directory does not belong to this node. */
@@ -40,9 +44,10 @@ function parseMeta(path: string, content: Uint8Array, nodeId: number): MetaPrope
       `The directory ${path} was formatted by Apache Kafka.`,
       'Millrace cannot use it. Set an empty directory in log.dirs, and copy the topics with a client or MirrorMaker.',
     )
-  if (values.get('format') !== FORMAT)
+  const isFinalized = values.get('format') === FINALIZED_FORMAT
+  if (values.get('format') !== FORMAT && !isFinalized)
     throw foreignDirectoryError(
-      `The directory ${path} has the format ${values.get('format')}, but this version of Millrace reads only ${FORMAT}.`,
+      `The directory ${path} has the format ${values.get('format')}, but this version of Millrace reads only millrace-1 and millrace-2.`,
       'Start the version that formatted it.',
     )
   if (values.get('node.id') !== String(nodeId))
@@ -51,7 +56,7 @@ function parseMeta(path: string, content: Uint8Array, nodeId: number): MetaPrope
       'Correct node.id, or set another directory in log.dirs.',
     )
   if (!isUuid(directoryId) || (clusterId !== null && !isUuid(clusterId))) throw damagedError(path)
-  return { directoryId, clusterId, known: parseKnownDirectories(values) }
+  return { directoryId, clusterId, known: parseKnownDirectories(values), ...(isFinalized && { isFinalized }) }
 }
 
 function damagedError(path: string): MillraceError {
@@ -81,7 +86,7 @@ export function foreignDirectoryError(message: string, fix: string): MillraceErr
 export async function writeMeta(disk: Disk, path: string, nodeId: number, meta: MetaProperties): Promise<void> {
   const lines = [
     '# Written by Millrace. Do not edit.',
-    `format=${FORMAT}`,
+    `format=${meta.isFinalized === true ? FINALIZED_FORMAT : FORMAT}`,
     'version=1',
     `node.id=${nodeId}`,
     `directory.id=${meta.directoryId}`,
@@ -92,6 +97,12 @@ export async function writeMeta(disk: Disk, path: string, nodeId: number, meta: 
     if (mountPoint !== null) lines.push(`${MOUNT}${directoryId}=${escapeValue(mountPoint)}`)
   }
   await fromCallback(replaceSmallFile(disk, path, META, new TextEncoder().encode(`${lines.join('\n')}\n`)))
+}
+
+/** Marks the directory of a finalized metadata log. No other write of its meta.properties may be in progress. */
+export async function markFinalized(disk: Disk, path: string, nodeId: number): Promise<void> {
+  const meta = await readMeta(disk, path, nodeId)
+  if (meta !== null && meta.isFinalized !== true) await writeMeta(disk, path, nodeId, { ...meta, isFinalized: true })
 }
 
 /** Escapes a value for Java's properties format. */

@@ -8,7 +8,6 @@ import {
   type PeerStream,
   randomUuid,
   type Refusal,
-  type Uuid,
   type World,
 } from '@millrace/base'
 import { type Broker, BROKER_PURPOSES, createBroker } from '@millrace/broker'
@@ -21,7 +20,8 @@ import { createAuthorizer } from '@millrace/security'
 import { BalancerChanges } from './changes/balancer-changes.ts'
 import { AuditLog } from './changes/audit-log.ts'
 import type { NodeCluster } from './cluster/node-cluster.ts'
-import { type FormattedDirectory, type LockDirectory, METADATA_LOG, writeClusterId } from './directories.ts'
+import { type FormattedDirectory, type LockDirectory, METADATA_LOG } from './directories.ts'
+import { DirectoryMarks } from './directory-marks.ts'
 import { HttpAccess, HttpAuthenticator, httpProtection } from './http/access.ts'
 import { type HttpResponse, route } from './http/routes.ts'
 import { HttpEndpoint } from './http/endpoint.ts'
@@ -86,7 +86,7 @@ class RunningNode implements Node {
   http: HttpEndpoint | null = null
   ready: Promise<void> = Promise.resolve()
   private readonly world: World
-  private directories: readonly FormattedDirectory[]
+  private readonly directories: DirectoryMarks
   private peerListener: Listener | null = null
   private kafkaServer: KafkaServer | null = null
   private kafkaListeners: KafkaListener[] = []
@@ -104,7 +104,7 @@ class RunningNode implements Node {
   constructor(world: World, config: NodeConfig, directories: readonly FormattedDirectory[]) {
     this.world = world
     this.config = config
-    this.directories = directories
+    this.directories = new DirectoryMarks({ world, config, isRunning: () => this.stopping === null }, directories)
     this.authenticationFailures = new AuthenticationFailures(world)
     this.services = new ServiceHost(config)
     const { nodeId, peer } = config
@@ -115,9 +115,9 @@ class RunningNode implements Node {
   async start({ isNew = false, ...options }: StartOptions): Promise<void> {
     const { config, world } = this
     // A directory that was added to log.dirs has no id yet.
-    if (this.clusterId !== null) this.learnClusterId(this.clusterId)
+    if (this.directories.clusterId !== null) this.directories.learnClusterId(this.directories.clusterId)
     if (config.controller) {
-      const evidence = await findClusterEvidence(world.disk, this.directories)
+      const evidence = await findClusterEvidence(world.disk, this.directories.all)
       this.controller = createController(world, this.controllerConfig({ ...evidence, isNew }), createQuorum)
     }
     await this.services.load()
@@ -303,51 +303,18 @@ class RunningNode implements Node {
       if (error instanceof RpcDecodeError) return { refused: `cannot decode the hello: ${error.message}` }
       throw error
     }
-    if (hello.purpose === 'http') return this.nodeHttp.accept(hello, stream, this.clusterId ?? '')
+    if (hello.purpose === 'http') return this.nodeHttp.accept(hello, stream, this.directories.clusterId ?? '')
     if (hello.purpose === 'kafka' || hello.purpose === 'kafkaUser') this.serveNodes(hello.purpose)
     if (BROKER_PURPOSES.has(hello.purpose))
       return this.broker?.accept(hello, lane, stream) ?? { refused: 'this node is not a broker' }
     return this.controller?.accept(hello, lane, stream) ?? { refused: 'this node is not a controller' }
   }
 
-  private learnClusterId(id: Uuid): void {
-    const unmarked = this.directories.filter(({ clusterId, failure }) => clusterId !== id && failure === null)
-    if (unmarked.length === 0) return
-    this.directories = this.directories.map((directory) => ({ ...directory, clusterId: id }))
-    const { world } = this
-    const { nodeId } = this.config
-    const shouldRetry = (): boolean => this.stopping === null
-    for (const { path } of unmarked)
-      writeClusterId(world, { path, nodeId, clusterId: id }, shouldRetry).catch((error: unknown) => {
-        // In a later event, because a fatal error may throw, and nothing handles a rejection of this promise.
-        if (shouldRetry()) world.timers.after(0, () => this.clusterIdNotWritten(path, error))
-      })
-  }
-
-  /**
-   * A broker can continue without one of several log directories, and will detect the failure itself. The directory of the metadata log is needed.
-   */
-  private clusterIdNotWritten(path: string, error: unknown): void {
-    const { logDirs, metadataDir } = this.config
-    const isForeign = error instanceof MillraceError && error.code === 'DIRECTORY_FOREIGN'
-    if (path === metadataDir || logDirs.length === 1 || isForeign) this.world.fatal('disk-failed', error)
-    this.world.log.error({ directory: path, error }, `cannot write the cluster id to log directory ${path}`)
-  }
-
-  private directory(path: string): FormattedDirectory {
-    return this.directories.find((directory) => directory.path === path) as FormattedDirectory
-  }
-
-  /** From any directory: that of the metadata log may be new. */
-  private get clusterId(): Uuid | null {
-    return this.directories.find(({ clusterId }) => clusterId !== null)?.clusterId ?? null
-  }
-
   private controllerConfig(
     start: ClusterEvidence & { readonly isNew: boolean },
   ): Parameters<typeof createController>[1] {
     const { config } = this
-    const { directoryId, path } = this.directory(config.metadataDir)
+    const { directoryId, path } = this.directories.at(config.metadataDir)
     return {
       quorum: {
         nodeId: config.nodeId,
@@ -356,13 +323,14 @@ class RunningNode implements Node {
         voters: config.voters,
         bootstrap: config.bootstrapControllers,
         directory: `${path}/${METADATA_LOG}`,
-        clusterId: this.clusterId,
+        clusterId: this.directories.clusterId,
         ...start,
         electionTimeoutMs: config.number('controller.quorum.election.timeout.ms'),
         heartbeatMs: 100,
         snapshotMaxBytes: config.number('metadata.log.max.record.bytes.between.snapshots'),
       },
-      clusterFormed: (id) => this.learnClusterId(id),
+      clusterFormed: (id) => this.directories.learnClusterId(id),
+      finalized: () => this.directories.learnFinalization(),
       properties: config.properties,
       sessionTimeoutMs: config.number('broker.session.timeout.ms'),
     }
@@ -372,8 +340,8 @@ class RunningNode implements Node {
     const { config } = this
     return {
       nodeId: config.nodeId,
-      clusterId: this.clusterId,
-      clusterIdLearned: (id) => this.learnClusterId(id),
+      clusterId: this.directories.clusterId,
+      clusterIdLearned: (id) => this.directories.learnClusterId(id),
       rack: config.rack,
       incarnationId: randomUuid(this.world.random),
       listeners: config.listeners,
@@ -381,7 +349,7 @@ class RunningNode implements Node {
       httpAddress: config.http?.advertised ?? null,
       httpProtocol: httpProtection(config).protocol,
       controllers: [...config.voters, ...config.bootstrapControllers.map((address) => ({ id: -1, address }))],
-      logDirs: config.logDirs.map((path) => this.directory(path)),
+      logDirs: config.logDirs.map((path) => this.directories.at(path)),
       flushMode: config.flushMode,
       properties: config.properties,
       heartbeatMs: config.number('broker.heartbeat.interval.ms'),

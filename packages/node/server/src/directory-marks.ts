@@ -1,0 +1,74 @@
+import { MillraceError, type Uuid, type World } from '@millrace/base'
+import { type FormattedDirectory, writeClusterId } from './directories.ts'
+import { markFinalized } from './meta-properties.ts'
+import type { NodeConfig } from './node-config.ts'
+
+export interface DirectoryMarksDeps {
+  readonly world: World
+  readonly config: NodeConfig
+  readonly isRunning: () => boolean
+}
+
+/** Writes what a running node learns about its cluster into the `meta.properties` of its directories. */
+export class DirectoryMarks {
+  private readonly deps: DirectoryMarksDeps
+  private directories: readonly FormattedDirectory[]
+  /** The latest write in the directory of the metadata log. It never rejects. */
+  private metadataDirWrite: Promise<void> = Promise.resolve()
+
+  constructor(deps: DirectoryMarksDeps, directories: readonly FormattedDirectory[]) {
+    this.deps = deps
+    this.directories = directories
+  }
+
+  get all(): readonly FormattedDirectory[] {
+    return this.directories
+  }
+
+  /** The cluster ID in any directory, because that of the metadata log may be new. */
+  get clusterId(): Uuid | null {
+    return this.directories.find(({ clusterId }) => clusterId !== null)?.clusterId ?? null
+  }
+
+  at(path: string): FormattedDirectory {
+    return this.directories.find((directory) => directory.path === path) as FormattedDirectory
+  }
+
+  learnClusterId(id: Uuid): void {
+    const unmarked = this.directories.filter(({ clusterId, failure }) => clusterId !== id && failure === null)
+    if (unmarked.length === 0) return
+    this.directories = this.directories.map((directory) => ({ ...directory, clusterId: id }))
+    const { world, config, isRunning } = this.deps
+    for (const { path } of unmarked) {
+      const write = writeClusterId(world, { path, nodeId: config.nodeId, clusterId: id }, isRunning).catch(
+        (error: unknown) => {
+          // In a later event, because a fatal error may throw, and nothing handles a rejection of this promise.
+          if (isRunning()) world.timers.after(0, () => this.clusterIdNotWritten(path, error))
+        },
+      )
+      if (path === config.metadataDir) this.metadataDirWrite = write
+    }
+  }
+
+  /**
+   * Makes Millrace 0.1 refuse the directory of the metadata log with a clear message. Safety does not depend on this:
+   * without the mark, that version stops at the first record that it does not know.
+   */
+  learnFinalization(): void {
+    const { world, config, isRunning } = this.deps
+    const { metadataDir: directory, nodeId } = config
+    this.metadataDirWrite = this.metadataDirWrite
+      .then(() => (isRunning() ? markFinalized(world.disk, directory, nodeId) : undefined))
+      .catch((error: unknown) => {
+        world.log.warn({ directory, error }, `cannot mark ${directory} as finalized; the next start tries again`)
+      })
+  }
+
+  /** A broker can continue without one of several log directories, but not without that of the metadata log. */
+  private clusterIdNotWritten(path: string, error: unknown): void {
+    const { world, config } = this.deps
+    const isForeign = error instanceof MillraceError && error.code === 'DIRECTORY_FOREIGN'
+    if (path === config.metadataDir || config.logDirs.length === 1 || isForeign) world.fatal('disk-failed', error)
+    world.log.error({ directory: path, error }, `cannot write the cluster id to log directory ${path}`)
+  }
+}
