@@ -9,6 +9,7 @@ import {
   type PartitionImage,
 } from '@millrace/metadata'
 import { assertInvariant } from './assert-invariant.ts'
+import { checkFormats, checkSameState } from './level-checks.ts'
 
 /** Is called for every partition that a committed entry created or changed. `old` is null for a new one. */
 export type PartitionDecided = (now: PartitionImage, old: PartitionImage | null) => void
@@ -49,6 +50,7 @@ export class MetadataChecks {
     this.countParts(kind, payload)
     if (kind !== 'data') return
     const changes = this.image.apply(index, payload)
+    checkFormats(this.image, decodeBatch(payload))
     this.counts.decisions++
     const deleted: Uuid[] = []
     for (const topic of changes.deletedTopics) {
@@ -162,6 +164,7 @@ export class MetadataChecks {
       'ImageIsCommitted',
       () => `${name} has applied entry ${index}, but only the entries up to ${this.committed} are committed`,
     )
+    if (index === this.image.index) checkSameState(name, image, this.image)
     for (let at = this.after(from); at < this.changes.length; at++) {
       const change = this.changes[at] as Change
       if (change.index > index) return

@@ -38,6 +38,20 @@ const DIVIDED_DECISION_BUGS: readonly PlantedBug[] = [
   ]),
 ].map((one) => rare('divided-decisions', one))
 
+/** Bugs in the formats before and after a finalization. */
+const FINALIZATION_BUGS: readonly PlantedBug[] = [
+  bug('a snapshot has the new records before the finalization', [
+    'cluster/metadata/src/snapshot.ts',
+    'part.push(recordAtLevel(record, level))',
+    'part.push(recordAtLevel(record, level + 9))',
+  ]),
+  bug('a new controller forgets the finalization', [
+    'cluster/metadata/src/state.ts',
+    'copy.assign(this, new TopicTable(this.topicTable))',
+    'copy.assign(this, new TopicTable(this.topicTable))\n    copy.finalizedLevel = null',
+  ]),
+].map((one) => rare('finalization', one))
+
 /** Bugs in the decisions of the controller. */
 export const CONTROLLER_BUGS: readonly PlantedBug[] = [
   bug('any replica that is alive may lead', [
@@ -72,6 +86,7 @@ export const CONTROLLER_BUGS: readonly PlantedBug[] = [
   ]),
   ...OUTDATED_COPY_BUGS,
   ...DIVIDED_DECISION_BUGS,
+  ...FINALIZATION_BUGS,
   bug('a fenced broker is elected', [
     'cluster/metadata/src/partition-change.ts',
     'const [newLeader] = withSpace(complete.filter(alive))',

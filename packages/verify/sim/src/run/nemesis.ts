@@ -10,6 +10,7 @@ import { FAULTLESS_DISK, FAULTLESS_NETWORK } from './faultless.ts'
 import type { Plan } from './plan.ts'
 import { gaveUpOnDisk } from './exits.ts'
 import type { NodeExit } from './sim-node.ts'
+import { FinalizationKiller } from './finalization.ts'
 
 /** The number of steps in which a clock is slewed. */
 const CLOCK_STEPS = 50
@@ -32,6 +33,7 @@ export class Nemesis {
   private readonly incarnation: Incarnation
   private readonly directories: FailedDirectories
   private readonly kills: MidDecisionKiller
+  private readonly finalizationKills: FinalizationKiller
   private isFrozen = false
   /** The nodes into whose disk a fault was injected. */
   private readonly touched = new Set<number>()
@@ -43,6 +45,7 @@ export class Nemesis {
     this.incarnation = deps.schedule.newIncarnation('nemesis')
     this.directories = new FailedDirectories(deps)
     this.kills = new MidDecisionKiller(deps.plan)
+    this.finalizationKills = new FinalizationKiller(deps.plan)
   }
 
   start(): void {
@@ -57,7 +60,7 @@ export class Nemesis {
 
   /** Call it with each line of a node's log. Some faults follow what a node does. */
   line(node: number, text: string): void {
-    const action = this.isFrozen ? null : this.kills.after(node, text)
+    const action = this.isFrozen ? null : (this.kills.after(node, text) ?? this.finalizationKills.after(node, text))
     if (action !== null) this.deps.schedule.post(action.atUs, this.incarnation, () => this.perform(action))
   }
 

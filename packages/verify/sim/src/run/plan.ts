@@ -156,6 +156,8 @@ export interface Plan {
   readonly keepUp?: KeepUpPlan
   /** Controllers are killed while they write a divided decision. Absent in plans without that. */
   readonly killsBetweenParts?: true
+  /** From this time on an operator finalizes the cluster. Absent in plans whose cluster is finalized from the start. */
+  readonly finalizesAtUs?: number
   /** An operator moves replicas between the disks of each broker. Absent in plans without that. */
   readonly movesBetweenDisks?: true
   /** Workloads that share disks of a limited speed. Absent in plans without them. */

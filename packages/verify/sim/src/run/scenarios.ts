@@ -294,6 +294,8 @@ const SCENARIOS = {
   'unclean-elections': outagesInTurn,
   'divided-decisions': brokersComeAndGo,
   'interrupted-elections': rollingRestart,
+  finalization: (draw: Draw, nodes: readonly number[], atUs: number): Action[] =>
+    draw.pick([rollingRestart, rapidFailovers, isolatedLeaders, crashLoop])(draw, nodes, atUs),
   'large-appends': powerCuts,
   disks: diskFaults,
   macos: powerCuts,

@@ -40,6 +40,7 @@ import { RecoveryPhase, TRANSACTIONS_END_US } from './recovery-phase.ts'
 import { ServerFiles } from './server-files.ts'
 import { RarePaths } from './rare-paths.ts'
 import { Trace } from './trace.ts'
+import { finalizeRequest } from './finalization.ts'
 
 const S = 1_000_000
 /** After the last write all replicas are equal within this time. */
@@ -174,6 +175,8 @@ export class Simulation implements NodeWatcher {
       this.workload.operate(() => this.operations.membership.next())
     const disks = this.plan.movesBetweenDisks === true ? new DiskOperator(this.plan) : null
     if (disks !== null) this.workload.operate(() => disks.next(this.invariants.image, this.schedule.nowUs))
+    if (this.plan.finalizesAtUs !== undefined)
+      this.workload.operate(() => finalizeRequest(this.plan, this.invariants.image, this.schedule.nowUs))
     this.watchRecovery()
     await this.driver.drive(this.plan.horizonUs)
     this.nemesis.freeze()

@@ -19,6 +19,7 @@ import { withRestorePoints } from './restore-points-plan.ts'
 import type { ScenarioName } from './scenarios.ts'
 import { withSchedules } from './schedules-plan.ts'
 import { withTierHandovers, withTiers } from './tiered-plan.ts'
+import { withFinalization } from './finalization.ts'
 
 type Variation = (plan: Plan) => Plan
 
@@ -32,6 +33,7 @@ const OF_RANDOM_PLANS: readonly (readonly [percent: number, Variation])[] = [
   [10, (plan) => withTopics(plan, { isUnclean: true })],
   [20, withDividedDecisions],
   [25, withBalancer],
+  [40, withFinalization],
 ]
 
 /** What half of the plans of `disks` combine their moves with. */
@@ -67,6 +69,7 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   // With one replica, no decision about another broker makes the elections that an interrupted unfencing has left.
   'interrupted-elections': (plan) =>
     withDividedDecisions(withTopics(until(plan, 15 * S), { partitions: 24, replicas: 1, minInSync: 1 })),
+  finalization: (plan) => withFinalization(plan.seed % 3 === 0 ? withTiers(plan) : withBalancer(until(plan, 25 * S))),
   'large-appends': withLargeAppends,
   disks: (plan) => withDiskMoves(DISK_BASES[plan.seed % 8]?.(plan) ?? until(plan, 30 * S)),
   macos: (plan) => onSystem(plan, 'macos'),

@@ -1,0 +1,63 @@
+import { isDeepStrictEqual } from 'node:util'
+import {
+  type ClusterImage,
+  createImage,
+  decodeBatch,
+  type FollowedImage,
+  levelOfRecord,
+  metadataLevel,
+  type MetadataRecord,
+  TABLE_NAMES,
+} from '@millrace/metadata'
+import { assertInvariant } from './assert-invariant.ts'
+
+const BROKER_RESOURCE = 4
+/** A snapshot is checked after a finalization, and at every index that is a multiple of this. */
+const SNAPSHOT_INTERVAL = 8
+
+/** Checks the format of a committed entry, which the image has just applied, and now and then that of a snapshot. */
+export function checkFormats(image: FollowedImage, records: readonly MetadataRecord[]): void {
+  const finalization = records.findIndex(({ name }) => name === 'finalizedLevel')
+  // The same entry may have decisions from before the finalization.
+  checkRecords(`entry ${image.index}`, records.slice(Math.max(0, finalization)), image)
+  if (finalization === -1 && image.index % SNAPSHOT_INTERVAL !== 0) return
+  const name = `the snapshot of entry ${image.index}`
+  const snapshot = image.snapshot()
+  checkRecords(name, decodeBatch(snapshot), image)
+  const loaded = createImage()
+  loaded.load(image.index, snapshot)
+  checkSameState(name, loaded, image)
+}
+
+function checkRecords(source: string, records: readonly MetadataRecord[], image: ClusterImage): void {
+  const level = metadataLevel(image)
+  for (const { name, value } of records) {
+    const isStateAsSetting =
+      name === 'config' && value.resourceKind === BROKER_RESOURCE && /\D/.test(value.resourceName)
+    assertInvariant(
+      levelOfRecord(name) <= level && !(isStateAsSetting && image.finalizedLevel !== null),
+      'FormatMatchesLevel',
+      () => `${source} has the record ${name} ${JSON.stringify(value)} at metadata level ${level}`,
+    )
+  }
+}
+
+/** Checks the state that has two forms. It must not matter from which of them an image was built. */
+export function checkSameState(source: string, image: ClusterImage, committed: ClusterImage): void {
+  const [actual, expected] = [convertedState(image), convertedState(committed)]
+  assertInvariant(
+    isDeepStrictEqual(actual, expected),
+    'StateSurvivesFinalization',
+    () => `${source} has ${JSON.stringify(actual)}, but the committed state is ${JSON.stringify(expected)}`,
+  )
+}
+
+function convertedState(image: ClusterImage): unknown {
+  return {
+    level: metadataLevel(image),
+    tables: TABLE_NAMES.map((name) => [name, ...image.table(name)]),
+    logStarts: Array.from(image.topics.values(), ({ id, partitions }) =>
+      partitions.map(({ partition }) => image.deletedEnd(id, partition)),
+    ),
+  }
+}
