@@ -21,6 +21,10 @@ export function addCluster(program: Command): void {
     .option('--downgrade', 'allow a lower level, if no metadata is lost')
     .option('--dry-run', 'check the change without making it')
     .action(async (levels, options) => (await import('../commands/cluster-features.ts')).features(levels, options))
+  withCluster(cluster.command('finalize'))
+    .description('finish an upgrade by raising the metadata level; a rollback is impossible afterwards')
+    .option('--dry-run', 'check that all nodes are ready, without changing anything')
+    .action(async (options) => (await import('../commands/cluster-features.ts')).finalize(options))
 }
 
 function withMoves(command: Command): Command {

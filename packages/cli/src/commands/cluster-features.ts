@@ -24,6 +24,18 @@ export async function features(given: readonly string[], options: FeaturesOption
   })
 }
 
+/** Finalizes an upgrade. It fails if a node is down or not upgraded, also in a dry run. */
+export async function finalize(options: FeaturesOptions): Promise<void> {
+  const validateOnly = options.dryRun === true
+  const { previousLevel, level } = await withClient(options, ({ admin }) => admin.features.finalize({ validateOnly }))
+  const change = `the metadata level from ${previousLevel} to ${level}`
+  if (options.json === true) printJson({ previousLevel, level, done: !validateOnly })
+  else if (previousLevel === level) print(`The cluster is already finalized at metadata level ${level}.\n`)
+  else if (validateOnly)
+    print(`All nodes are ready. Finalizing would raise ${change}, and prevent a rollback. Nothing was changed.\n`)
+  else print(`Finalized the upgrade: raised ${change}. Nodes of earlier versions can no longer join.\n`)
+}
+
 async function setLevels(levels: Readonly<Record<string, number>>, options: FeaturesOptions): Promise<void> {
   const validateOnly = options.dryRun === true
   await withClient(options, async ({ admin }) => {

@@ -18,7 +18,7 @@ export type {
   DescribeConfigsOptions,
 } from './admin/configs.ts'
 export { FeatureAdmin } from './admin/features.ts'
-export type { Feature, FeatureOptions } from './admin/features.ts'
+export type { Feature, FeatureOptions, Finalization } from './admin/features.ts'
 export type { GroupLag, OffsetReset, PartitionLag } from './admin/group-lag.ts'
 export { GroupAdmin } from './admin/groups.ts'
 export type {

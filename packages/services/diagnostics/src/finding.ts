@@ -18,6 +18,7 @@ export const FINDING_KINDS = [
   'one-replica',
   'shared-rack',
   'no-spare-replica',
+  'upgrade-unfinished',
 ] as const
 
 /** The kind of a current or predicted problem. */

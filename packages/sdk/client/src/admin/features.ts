@@ -1,4 +1,4 @@
-import { argument } from '@millrace/base'
+import { argument, METADATA_LEVEL_FEATURE, MillraceError } from '@millrace/base'
 import { ApiVersionsApi, UpdateFeaturesApi } from '@millrace/protocol'
 import { checkResponse } from '../cluster/check-response.ts'
 import { SOFTWARE } from '../cluster/connection.ts'
@@ -25,6 +25,14 @@ const DOWNGRADES = { safe: 2, unsafe: 3 } as const
 export interface FeatureOptions extends ChangeOptions {
   /** Allows downgrades: `safe` only if no metadata is lost, `unsafe` in any case. */
   readonly downgrade?: keyof typeof DOWNGRADES
+}
+
+/** The result of `features.finalize`. The two levels are equal if the cluster was already finalized. */
+export interface Finalization {
+  /** The metadata level before the call. */
+  readonly previousLevel: number
+  /** The metadata level after the call. With `validateOnly`, the level that the cluster would have. */
+  readonly level: number
 }
 
 /** Reads and changes the levels of the cluster's features, which an upgrade raises when all brokers have the new version. */
@@ -76,9 +84,38 @@ export class FeatureAdmin {
       }),
     )
   }
+
+  /**
+   * Finalizes the upgrade of a Millrace cluster by raising its metadata level to the newest one. This cannot be undone:
+   * nodes of earlier versions are refused afterwards. The call needs the ALTER permission on the cluster, and can be
+   * repeated safely.
+   *
+   * @throws A `KafkaError` with the code INVALID_UPDATE_VERSION that names the nodes that are down or not upgraded,
+   * or a `MillraceError` with the code REQUEST_REFUSED if the responding node has no metadata levels.
+   */
+  async finalize(options: ChangeOptions = {}): Promise<Finalization> {
+    check('admin.features.finalize', FEATURES.finalize, { options })
+    const { validateOnly: _, ...callOptions } = options
+    const feature = (await this.describe(callOptions)).find(({ name }) => name === METADATA_LEVEL_FEATURE)
+    const level = feature?.supported?.max
+    if (feature === undefined || level === undefined) throw notUpgradedError('a broker')
+    await this.update({ [METADATA_LEVEL_FEATURE]: level }, options).catch((error: unknown) => {
+      const isUnknown = String(error).includes(`"${METADATA_LEVEL_FEATURE}" does not exist`)
+      throw isUnknown ? notUpgradedError('the active controller') : error
+    })
+    return { previousLevel: feature.level, level }
+  }
+}
+
+function notUpgradedError(node: string): MillraceError {
+  const message = `The cluster cannot be finalized, because ${node} runs Millrace 0.1 or another Kafka server.`
+  return new MillraceError('REQUEST_REFUSED', message, {
+    fix: 'Upgrade all nodes first. For Apache Kafka, use kafka-features.sh.',
+  })
 }
 
 const FEATURES = {
+  finalize: namedArguments({ options: optional(objectOf<ChangeOptions>(OPTIONS, changeFields)) }),
   describe: namedArguments({ options: limits }),
   update: namedArguments({
     levels: recordOf(integerAtLeast(0), 'an object of features and levels'),

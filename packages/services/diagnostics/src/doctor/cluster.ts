@@ -9,6 +9,7 @@ import { directoryState, parseFullPaths, parseMinFreeBytes } from '../watch/brok
 import { partialResults } from '../watch/refresh-context.ts'
 import { parseSettings } from '../watch/topic-details.ts'
 import { type CheckResult, orOk } from './check-result.ts'
+import { diagnoseUpgrade } from '../judge/upgrade.ts'
 
 const TOPICS_PER_REQUEST = 500
 /** These findings describe the effect of a future failure; the replicas are in sync. */
@@ -118,7 +119,7 @@ export function checkSettings(configs: ReadonlyMap<number, readonly ConfigEntry[
   return orOk('settings', found, 'All brokers have the same settings.')
 }
 
-/** Reports features whose level can be raised after an upgrade, or that a broker no longer supports. */
+/** Reports an upgrade that is not finalized, and feature levels that the responding broker does not support. */
 export function checkVersions(features: readonly Feature[]): readonly CheckResult[] {
   const found = features.flatMap(({ name, level, supported }): readonly CheckResult[] => {
     if (level === 0 || (supported !== null && level >= supported.min && level <= supported.max)) return []
@@ -126,7 +127,15 @@ export function checkVersions(features: readonly Feature[]): readonly CheckResul
     return [{ check: 'versions', severity: 'problem', message, fix: 'Run the same version on all brokers.' }]
   })
   const levels = features.filter(({ level }) => level > 0).map(({ name, level }) => `${name} ${level}`)
-  return orOk('versions', found, `The brokers support the versions in use: ${levels.join(', ') || 'none'}.`)
+  const unfinished = toResults(
+    'versions',
+    [diagnoseUpgrade(features)].filter((finding) => finding !== null),
+  )
+  return orOk(
+    'versions',
+    [...found, ...unfinished],
+    `The brokers support the versions in use: ${levels.join(', ') || 'none'}.`,
+  )
 }
 
 function toResults(check: CheckResult['check'], findings: readonly Finding[]): readonly CheckResult[] {

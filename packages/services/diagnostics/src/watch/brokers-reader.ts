@@ -1,8 +1,9 @@
 import { ErrorCode } from '@millrace/base'
-import { type BackupStatus, type BrokerDescription, KafkaError } from '@millrace/client'
+import { type BackupStatus, type BrokerDescription, type Feature, KafkaError } from '@millrace/client'
 import { parseBackupStatus } from '../judge/backups.ts'
 import { BrokerTracker, parseMinFreeBytes } from './broker-tracker.ts'
 import { queryBroker, PeriodicTask, type RefreshContext } from './refresh-context.ts'
+import { diagnoseUpgrade } from '../judge/upgrade.ts'
 
 const MINUTE_MS = 60_000
 /** Brokers serve the first request from memory, so after this timeout the cluster is considered unreachable. */
@@ -16,9 +17,11 @@ export class BrokersReader {
   brokers: readonly BrokerDescription[] = []
   trackers: ReadonlyMap<number, BrokerTracker> = new Map()
   backup: BackupStatus | null = null
+  features: readonly Feature[] = []
   /** Whether a broker has reported restore points. Other clusters are spared the requests. */
   private hasBackups = false
   private readonly disks = new PeriodicTask(MINUTE_MS)
+  private readonly levels = new PeriodicTask(MINUTE_MS)
 
   /** The ids of those that serve clients. */
   get running(): readonly number[] {
@@ -39,6 +42,13 @@ export class BrokersReader {
     this.controller = await context.gaps.capture('The active controller', () => activeController(context, controllerId))
     await this.disks.runIfDue(world, () => this.readDisks(context))
     if (this.hasBackups) this.backup = await context.gaps.capture('Restore points', () => admin.backupStatus(limits))
+    // The notice of an unfinished upgrade must disappear as soon as the operator has finalized it.
+    if (diagnoseUpgrade(this.features) !== null) await this.readFeatures(context)
+    else await this.levels.runIfDue(world, () => this.readFeatures(context))
+  }
+
+  private async readFeatures({ admin, gaps, limits }: RefreshContext): Promise<void> {
+    this.features = (await gaps.capture('Feature levels', () => admin.features.describe(limits))) ?? this.features
   }
 
   private async readDisks(context: RefreshContext): Promise<void> {

@@ -13,6 +13,7 @@ import type { GroupTracker } from './group-tracker.ts'
 import type { RefreshContext } from './refresh-context.ts'
 import type { TopicsReader } from './topics-reader.ts'
 import type { TopicTracker } from './topic-tracker.ts'
+import { diagnoseUpgrade } from '../judge/upgrade.ts'
 
 /** All that a snapshot is made from. */
 export interface SnapshotSources {
@@ -46,9 +47,11 @@ export async function takeSnapshot(
   const risks = Array.from(topics.values(), ({ risk }) => risk).filter(
     (risk) => risk !== null && risk.kind !== 'disk-fills',
   )
-  const ofBackups = [diagnoseBackups(cluster.backup)].filter((finding) => finding !== null)
+  const ofCluster = [diagnoseBackups(cluster.backup), diagnoseUpgrade(cluster.features)].filter(
+    (finding) => finding !== null,
+  )
   const found = memory.withStartTimes(
-    [...ofBrokers, ...ofBackups, ...ofGroups, ...(risks as readonly Finding[])],
+    [...ofBrokers, ...ofCluster, ...ofGroups, ...(risks as readonly Finding[])],
     takenMs,
   )
   for (const finding of found) {

@@ -1,6 +1,13 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { checkDisks, checkPartitions, type CheckResult, ClusterWatch, type Finding } from '../../src/index.ts'
+import {
+  checkDisks,
+  checkPartitions,
+  type CheckResult,
+  checkVersions,
+  ClusterWatch,
+  type Finding,
+} from '../../src/index.ts'
 import { parseFullPaths } from '../../src/watch/broker-tracker.ts'
 import { FAST } from '../watch/fast-world.ts'
 import { nodeEndpoints } from '../node-endpoints.ts'
@@ -22,7 +29,9 @@ async function agreedOn({ client }: TestCluster, count: number, metrics = ''): P
   return vi.waitFor(async () => {
     const { brokers } = await admin.describeCluster({ includeFenced: true })
     const disks = checkDisks(await admin.logDirs.describe([1]), reports)
-    const checked = steady(lines([...(await checkPartitions(admin, brokers)), ...disks]))
+    const checked = steady(
+      lines([...(await checkPartitions(admin, brokers)), ...disks, ...checkVersions(await admin.features.describe())]),
+    )
     expect(checked).toHaveLength(count)
     expect(steady(lines(watch.snapshot?.findings ?? []))).toEqual(checked)
     return checked
@@ -79,4 +88,11 @@ it('the metrics of a node name its full log directory by the path that clients k
   })
   const paths = (await cluster.client.admin.logDirs.describe()).map(({ path }) => path)
   await expect.poll(async () => parseFullPaths(await nodeEndpoints(cluster).get(1, '/metrics'))).toEqual(paths)
+})
+
+it('the doctor and the console show an upgrade until it is finalized', async () => {
+  await using cluster = await createTestCluster({ nodes: 1, properties: { 'finalize.new.cluster': 'false' } })
+  expect(await agreedOn(cluster, 1)).toEqual(matching(/^warning: The upgrade is not finalized.*cluster finalize$/))
+  await cluster.client.admin.features.finalize()
+  expect(await agreedOn(cluster, 0)).toEqual([])
 })
