@@ -1,15 +1,22 @@
 // Tests upgrades from the released versions: their data remains usable, and a running cluster can be upgraded node by node.
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync } from 'node:fs'
+import { crc32 } from 'node:zlib'
 import { join } from 'node:path'
-import { createClient } from '@millrace/client'
+import { createClient, type Finalization } from '@millrace/client'
 import { TestCa } from '@millrace/test-servers'
 import kafkajs, { type Admin, Kafka, logLevel } from 'kafkajs'
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest'
 import { ClusterView, waitFor } from '../src/harness/cluster/cluster-view.ts'
-import { MILLRACE } from '../src/harness/cluster/node-program.ts'
+import { MILLRACE, type NodeProgram } from '../src/harness/cluster/node-program.ts'
 import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
 import { readBack } from '../src/harness/cluster/clients/read-back.ts'
-import { FIRST_RELEASE, releasedProgram, releases, upgradeNode } from '../src/harness/cluster/released-program.ts'
+import {
+  FIRST_RELEASE,
+  LAST_RELEASE,
+  releasedProgram,
+  releases,
+  upgradeNode,
+} from '../src/harness/cluster/released-program.ts'
 import { addSaslListener } from '../src/harness/cluster/secure-listeners.ts'
 import { compare, KafkaJsWriter, progress } from '../src/harness/cluster/clients/writers.ts'
 
@@ -21,8 +28,8 @@ let cluster: ProcessCluster
 let view: ClusterView
 let writer: KafkaJsWriter
 
-async function startReleased(release: string): Promise<void> {
-  cluster = await ProcessCluster.start(3, FEW_INTERNAL_PARTITIONS, await releasedProgram(release))
+async function startReleased(release: string, lines: readonly string[] = []): Promise<void> {
+  cluster = await ProcessCluster.start(3, [...FEW_INTERNAL_PARTITIONS, ...lines], await releasedProgram(release))
   view = new ClusterView(cluster)
   await view.createTopic(TOPIC, [[1, 2, 3]], CONFIG)
   await view.inSync(TOPIC, 3)
@@ -101,12 +108,100 @@ async function writeTo(id: number, topic: string, value: string): Promise<void> 
   await waitFor(`a write to node ${id}`, 30_000, write)
 }
 
-describe.each(releases)('release %s', (release) => {
-  afterEach(async () => {
-    await writer?.stop()
-    await cluster?.stop()
-  })
+/** Restarts these nodes with a program, one at a time, while records are written. */
+async function roll(ids: readonly number[], program: NodeProgram): Promise<void> {
+  for (const id of ids) {
+    await cluster.node(id).kill('SIGTERM')
+    cluster.node(id).start(program)
+    await cluster.startAll()
+    await view.inSync(TOPIC, 3)
+    await progress(writer, 50)
+  }
+}
 
+async function finalize(validateOnly = false): Promise<Finalization> {
+  await using client = createClient({ bootstrap: cluster.bootstrap })
+  return await client.admin.features.finalize({ validateOnly })
+}
+
+function checksums(directory: string): Readonly<Record<string, number>> {
+  const files = readdirSync(directory, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())
+  return Object.fromEntries(
+    files.map(({ parentPath, name }) => join(parentPath, name)).map((path) => [path, crc32(readFileSync(path))]),
+  )
+}
+
+/** Starts a stopped node with a program that must exit with an error, and returns what that has printed. */
+async function refusalOf(id: number, program: NodeProgram): Promise<string> {
+  const node = cluster.node(id)
+  const [lines, errors] = [node.output().length, node.errors().length]
+  node.start(program)
+  expect(await node.ended(60_000)).toBeGreaterThan(0)
+  return [...node.output().slice(lines), node.errors().slice(errors)].join('\n')
+}
+
+afterEach(async () => {
+  await writer?.stop()
+  await cluster?.stop()
+})
+
+describe.runIf(releases.includes(LAST_RELEASE))('the last release', () => {
+  it(
+    'is upgraded, rolled back, upgraded and finalized under load, and then refused',
+    { timeout: 600_000 },
+    async () => {
+      const released = await releasedProgram(LAST_RELEASE)
+      // Each version must load the other's snapshots, with the state of the balancer and log starts in them.
+      await startReleased(LAST_RELEASE, [
+        'metadata.log.max.record.bytes.between.snapshots=1000',
+        'auto.balance.enable=true',
+      ])
+      await using client = createClient({ bootstrap: cluster.bootstrap })
+      await view.createTopic('trimmed', [[1, 2, 3]], {})
+      for (let count = 0; count < 5; count++) await writeTo(await view.inSync('trimmed', 3), 'trimmed', String(count))
+      await client.admin.deleteRecords('trimmed', 0, 1)
+
+      await roll([1, 2], MILLRACE)
+      // The text depends on the versions of the responding broker and of the active controller.
+      await expect(finalize()).rejects.toThrow(/upgrade node 3|runs Millrace 0\.1/)
+      await roll([3], MILLRACE)
+      await expect.poll(() => finalize(true), { timeout: 30_000 }).toEqual({ previousLevel: 1, level: 9 })
+      await client.admin.deleteRecords('trimmed', 0, 2)
+      await roll([3, 2, 1], released)
+      await client.admin.deleteRecords('trimmed', 0, 3)
+      await roll([1, 2, 3], MILLRACE)
+      await expect.poll(() => finalize(), { timeout: 30_000 }).toMatchObject({ level: 9 })
+      await client.admin.deleteRecords('trimmed', 0, 4)
+      await roll([1, 2], MILLRACE)
+
+      const { data } = cluster.node(3)
+      await cluster.node(3).kill('SIGTERM')
+      const files = checksums(data)
+      expect(await refusalOf(3, released)).toContain('finalized by Millrace 0.2')
+      expect(checksums(data)).toEqual(files)
+      await roll([3], MILLRACE)
+
+      await cluster.node(3).kill('SIGTERM')
+      rmSync(data, { recursive: true })
+      expect(await refusalOf(3, released)).toContain('supports only level 8: upgrade it to Millrace 0.2 or later')
+      await roll([3], MILLRACE)
+      await expectNothingLost()
+      expect(await client.admin.partitionOffsets([{ topic: 'trimmed', partition: 0 }], 'earliest')).toMatchObject([
+        { offset: 4 },
+      ])
+    },
+  )
+
+  it('can create a cluster together with the present version, which is then not finalized', async () => {
+    cluster = await ProcessCluster.prepare(3)
+    cluster.node(3).start(await releasedProgram(LAST_RELEASE))
+    await cluster.startAll()
+    await upgradeNode(cluster, 3)
+    await expect.poll(() => finalize(true), { timeout: 30_000 }).toEqual({ previousLevel: 1, level: 9 })
+  })
+})
+
+describe.each(releases)('release %s', (release) => {
   it('can be upgraded node by node while records are written', async () => {
     await startReleased(release)
     for (const id of [1, 2, 3]) {
@@ -167,6 +262,7 @@ describe.each(releases)('release %s', (release) => {
     for (const node of cluster.nodes) node.start(MILLRACE)
     await Promise.all(cluster.nodes.map((node) => node.listening()))
     expect(await view.inSync(TOPIC, 3)).toBeGreaterThan(0)
+    await expect.poll(() => finalize(), { timeout: 30_000 }).toMatchObject({ level: 9 })
     await expectNothingLost()
   })
 })
