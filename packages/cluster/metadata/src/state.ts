@@ -23,13 +23,14 @@ import type { MetadataRecord, RecordValue } from './records.ts'
 import type { ReplicaIndex } from './replica-index.ts'
 import { SecurityState } from './security-state.ts'
 import { CONFIG_KINDS, configKind, snapshotParts } from './snapshot.ts'
-import type { RowChange, TableName, TableRows } from './table-records.ts'
+import type { TableName, TableRows } from './table-records.ts'
+import { TableState } from './table-state.ts'
 import type { TierHead } from './tier-head.ts'
 import { type LogStart, LogStarts } from './log-starts.ts'
 import { TierState } from './tier-state.ts'
 import { type IndexedPartitions, type TopicRange, TopicTable } from './topic-table.ts'
 
-const EMPTY: ReadonlyMap<string, never> = new Map<string, never>()
+const NO_CONFIGS: ReadonlyMap<string, string> = new Map()
 /** A few milliseconds of work. */
 const RECORDS_PER_STEP = 2000
 
@@ -53,7 +54,7 @@ export class ImageState implements FollowedImage {
     broker: new Map(),
     group: new Map(),
   }
-  private readonly tables = new Map<TableName, ReadonlyMap<string, unknown>>()
+  private tables = new TableState()
   private changes: ChangeCollector | null = null
 
   get topics(): ReadonlyMap<Uuid, TopicImage> {
@@ -126,7 +127,7 @@ export class ImageState implements FollowedImage {
   }
 
   configs(resource: ConfigResource): ReadonlyMap<string, string> {
-    return this.settings[resource.kind].get(resource.name) ?? EMPTY
+    return this.settings[resource.kind].get(resource.name) ?? NO_CONFIGS
   }
 
   configured(kind: ConfigResource['kind']): ReadonlyMap<string, ReadonlyMap<string, string>> {
@@ -134,7 +135,7 @@ export class ImageState implements FollowedImage {
   }
 
   table<N extends TableName>(name: N): ReadonlyMap<string, TableRows[N]> {
-    return (this.tables.get(name) ?? EMPTY) as ReadonlyMap<string, TableRows[N]>
+    return this.tables.rows(name)
   }
 
   partitionsOf(brokerId: number): IndexedPartitions {
@@ -272,18 +273,14 @@ export class ImageState implements FollowedImage {
       case 'logStart':
         return this.setLogStart(record.value)
       default:
-        return this.setRow(record.name, record.value)
+        this.changes?.table(record.name)
+        return this.tables.change(record.name, record.value)
     }
   }
 
   private finalize(level: number): void {
     if (level > NEWEST_LEVEL) throw new MetadataDecodeError(describeLevelGap(NEWEST_LEVEL, level))
     this.finalizedLevel = level
-  }
-
-  private setRow(name: TableName, { key, row }: RowChange<unknown>): void {
-    this.tables.set(name, withEntry(this.tables.get(name), key, row))
-    this.changes?.table(name)
   }
 
   private dropTier({ topicId }: RecordValue<'dropTier'>): void {
@@ -341,7 +338,9 @@ export class ImageState implements FollowedImage {
     const kind = configKind(resourceKind)
     assert(kind !== null, `resources of type ${resourceKind} have no settings`)
     const all = this.settings[kind]
-    const next = withEntry(all.get(resourceName), name, value)
+    const next = new Map(all.get(resourceName))
+    if (value === null) next.delete(name)
+    else next.set(name, value)
     if (next.size === 0) all.delete(resourceName)
     else all.set(resourceName, next)
     this.changes?.config({ kind, name: resourceName })
@@ -356,7 +355,7 @@ export class ImageState implements FollowedImage {
     this.tiers = from.tiers.clone()
     this.logStarts = from.logStarts.clone()
     copyInto(this.brokers, from.brokers)
-    copyInto(this.tables, from.tables)
+    this.tables = from.tables.clone()
     copyInto(this.features, from.features)
     for (const kind of CONFIG_KINDS) copyInto(this.settings[kind], from.settings[kind])
     this.security.copyFrom(from.security)
@@ -371,14 +370,6 @@ function sameGeneration(
   const of = (stamps: readonly DirectoryGeneration[]): number | undefined =>
     stamps.find(({ directoryId }) => directoryId === directory)?.stamp
   return of(now) === of(before)
-}
-
-/** A copy of the map in which the key has this value. A null value removes the key. */
-function withEntry<V>(map: ReadonlyMap<string, V> | undefined, key: string, value: V | null): ReadonlyMap<string, V> {
-  const next = new Map(map)
-  if (value === null) next.delete(key)
-  else next.set(key, value)
-  return next
 }
 
 function copyInto<K, V>(to: Map<K, V>, from: ReadonlyMap<K, V>): void {

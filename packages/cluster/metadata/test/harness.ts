@@ -1,7 +1,7 @@
 import { ErrorCode, randomUuid } from '@millrace/base'
 import type { Uuid } from '@millrace/base'
 import type { Properties } from '@millrace/settings'
-import { createControllerMachine, createImage, encodeBatch } from '../src/index.ts'
+import { createControllerMachine, createImage, encodeBatch, NEWEST_LEVEL } from '../src/index.ts'
 import type {
   ResponseOf,
   RequestOf,
@@ -77,7 +77,7 @@ export class Harness {
       endpoints: [{ name: 'PEER', host: `b${brokerId}`, port: 9000, securityProtocol: 'PLAINTEXT' }],
       directories: [directory(brokerId)],
       flushMode: 'fsync',
-      protocolVersion: 1,
+      protocolVersion: NEWEST_LEVEL,
       previousBrokerEpoch: -1,
       damaged: [],
       stamps: [],

@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { FINALIZATION } from '../src/features.ts'
 import {
   configRecord,
+  createControllerMachine,
   createImage,
   decodeBatch,
   encodeBatch,
@@ -75,6 +76,17 @@ describe('state that Millrace 0.1 stores as settings', () => {
     expect(records.map(({ name }) => name)).toEqual(['finalizedLevel', 'topic', ...TABLE_NAMES, 'logStart'])
     expect(records.slice(2).map(settingForm)).toEqual(SETTINGS)
     expect(imageOf(records).deletedEnd(ID, 0)).toBe(42)
+  })
+
+  test('does not change under a snapshot or a controller that began before', () => {
+    const remove = (user: string): MetadataRecord => rowRecord('removedUser', user, {})
+    const image = imageOf([remove('a')])
+    const snapshot = image.snapshotParts()
+    image.apply(2, encodeBatch([remove('b')]))
+    const machine = createControllerMachine({ random: new Harness().random, properties: new Map() }, image)
+    image.apply(3, encodeBatch([remove('c')]))
+    expect(decodeBatch(Buffer.concat([...snapshot]))).toHaveLength(1)
+    expect([...machine.image.table('removedUser').keys()]).toEqual(['a', 'b'])
   })
 
   test('is never confused with a real setting', () => {

@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { describe, expect, test } from 'vitest'
-import { createControllerMachine, createImage, encodeBatch, loginSecret } from '../src/index.ts'
+import { createControllerMachine, createImage, encodeBatch, loginSecret, NEWEST_LEVEL } from '../src/index.ts'
 import type { RegisterBroker } from '../src/index.ts'
 import { directory, Harness } from './harness.ts'
 import { SeededRandom } from '../../runtime/src/random.ts'
@@ -39,7 +39,7 @@ describe('a registration', () => {
       endpoints: [client, peer],
       directories: [directory(1)],
       flushMode: 'pagecache',
-      protocolVersion: 1,
+      protocolVersion: NEWEST_LEVEL,
     })
   })
 
