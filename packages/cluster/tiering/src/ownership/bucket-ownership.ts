@@ -37,7 +37,7 @@ export interface OwnershipDeps {
   readonly world: Pick<World, 'clock' | 'timers' | 'log' | 'random'>
   /** Its calls have deadlines. */
   readonly store: ObjectStore
-  readonly image: Pick<ClusterImage, 'tierOwner' | 'tierClaim' | 'topics' | 'configs' | 'table'>
+  readonly image: Pick<ClusterImage, 'tierOwner' | 'tierClaim' | 'topics' | 'table'>
   readonly leaseMs: number
 }
 

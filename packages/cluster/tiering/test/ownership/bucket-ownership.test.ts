@@ -26,7 +26,7 @@ function scene(seed = 0) {
     const image = {
       tierOwner,
       topics: new Map(),
-      configs: () => new Map([['generation', String(generation)]]),
+      table: (): Map<string, never> => new Map([['', { generation } as never]]),
       get tierClaim() {
         return claims.get(tierOwner) ?? null
       },
