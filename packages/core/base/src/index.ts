@@ -1,5 +1,5 @@
 export * from './collections.ts'
-export * from './delivery-topics.ts'
+export * from './companions.ts'
 export { firstIndex } from './first-index.ts'
 export { Heap } from './heap.ts'
 export * from './ids.ts'

@@ -1,12 +1,11 @@
 // The topic to which dead letters are sent back: whether it may get them, which records it accepts, and who reads it.
 import { gzipSync } from 'node:zlib'
-import { ErrorCode, MillraceError } from '@millrace/base'
+import { ErrorCode, MillraceError, progressSource } from '@millrace/base'
 import type { GroupListing } from '../admin/group-descriptions.ts'
 import { BatchError, KafkaError } from '../errors.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import type { ConsumedRecord } from '../records/record.ts'
 import { rethrowNeeding } from '../security/authorization-error.ts'
-import { PROGRESS_SUFFIX } from './progress-topic.ts'
 import { type Call, fetchTopicConfig, ignoreErrors } from './topic-scan.ts'
 import type { SendBackResult } from './types.ts'
 
@@ -23,7 +22,7 @@ export type Payload = Pick<ConsumedRecord, 'key' | 'value' | 'headers'>
 const INTERNAL = /^__|^_schemas$|-changelog$|-repartition$/
 
 export function isInternal(topic: string): boolean {
-  return INTERNAL.test(topic) || topic.endsWith(PROGRESS_SUFFIX)
+  return INTERNAL.test(topic) || progressSource(topic) !== null
 }
 
 /** Rejects if dead letters of `source` must not be sent to this topic. */

@@ -3,12 +3,11 @@
 //
 // A record holds one page of bits. Its key is TOPIC_ID/PARTITION/PAGE. Its value is the number of pages that the topic id has so far, as 4 bytes, and
 // then the bits. The number reveals pages that were deleted.
-import { ErrorCode, getOrInsert, MillraceError, ZERO_UUID } from '@millrace/base'
+import { ErrorCode, getOrInsert, MillraceError, progressTopic, ZERO_UUID } from '@millrace/base'
 import { type TopicOrigin, topicOrigin } from '../admin/topic-origin.ts'
 import type { TopicMetadata } from '../cluster/metadata-cache.ts'
 import type { ProducerRecord } from '../records/record.ts'
 import { rethrowNeeding } from '../security/authorization-error.ts'
-import { PROGRESS_SUFFIX } from './progress-topic.ts'
 import { type Call, fetchTopicConfig, committedRanges, scan, ignoreErrors } from './topic-scan.ts'
 import type { DeadLetterPosition } from './types.ts'
 
@@ -32,7 +31,7 @@ export class SentOffsets {
   constructor(call: Call, source: TopicMetadata) {
     this.call = call
     this.source = source
-    this.name = source.name + PROGRESS_SUFFIX
+    this.name = progressTopic(source.name)
     this.transactionalId = `${this.name}.${source.topicId}`
   }
 

@@ -1,7 +1,6 @@
-import { isDeliveryTopic } from '@millrace/base'
+import { isDeliveryTopic, progressSource } from '@millrace/base'
 import { type Cluster, UNKNOWN_TOPIC_TIMEOUT_MS } from '../../cluster/cluster.ts'
 import { denialsAmong } from '../../cluster/metadata-refresher.ts'
-import { withoutProgressSuffix } from '../../dead-letters/progress-topic.ts'
 import { withRetries } from '../../retry.ts'
 import { AuthorizationError } from '../../security/authorization-error.ts'
 import { sleep } from '../../world.ts'
@@ -78,7 +77,7 @@ export class SubscribedTopics {
 
   /** Apache Kafka does not list the topics of delayed delivery as internal. */
   private mayMatch(name: string): boolean {
-    return !isDeliveryTopic(name) && !this.isExcluded(withoutProgressSuffix(name))
+    return !isDeliveryTopic(name) && !this.isExcluded(progressSource(name) ?? name)
   }
 
   /** The responding broker may have stale metadata, so a missing topic is kept for a while. */

@@ -1,4 +1,4 @@
-import { pluralize, countText, html, type Markup } from '@millrace/base'
+import { countText, html, type Markup, pluralize, progressSource } from '@millrace/base'
 import { renderFooter, parseRowLimit } from '../lists.ts'
 import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
 import { connectorsFor } from '../pipeline/connectors.ts'
@@ -6,8 +6,6 @@ import { countRecords } from '../topic/record-count.ts'
 
 /** `orders.dead`, `dlq.billing`, `orders-dlt`, `ordersDLQ`, `deadletter-queue`, `__undeliverable.orders`, but not `deadlines`. */
 const USUAL_NAME = /(?:^|[._-])(?:dead|dlt)(?:$|[._-])|dlq|dead-?letter|^__undeliverable\./i
-/** The topics that record which dead letters were sent back. */
-const PROGRESS_SUFFIX = '.sent-back'
 
 interface Row {
   readonly name: string
@@ -48,7 +46,7 @@ async function view(request: PageRequest): Promise<PageView> {
 export async function findTopics(request: PageRequest): Promise<readonly Row[]> {
   const writers = Map.groupBy(await connectorsFor(request), ({ connector }) => connector.deadLetters)
   return [...request.snapshot.topics.values()]
-    .filter(({ name }) => writers.has(name) || (USUAL_NAME.test(name) && !name.endsWith(PROGRESS_SUFFIX)))
+    .filter(({ name }) => writers.has(name) || (USUAL_NAME.test(name) && progressSource(name) === null))
     .map((topic) => ({
       name: topic.name,
       connectors: writers.get(topic.name)?.map(({ connector }) => connector.name) ?? [],

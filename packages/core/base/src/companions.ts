@@ -1,8 +1,10 @@
-// The topics of delayed delivery. Their prefixes keep them apart from the topics of applications, and from patterns such as `orders.*`.
+// A companion is a topic that belongs to another topic or to a group. A topic has its schedule, its undeliverable
+// records and its send-back progress, and a group has its retry topic. This module defines their names and settings.
 import { isInternalTopic, topicNameProblem } from './names.ts'
 
 const SCHEDULE_PREFIX = '__scheduled.'
 const UNDELIVERABLE_PREFIX = '__undeliverable.'
+const PROGRESS_SUFFIX = '.sent-back'
 /** Followed by the name of a group, it names the topic from which that group reads its delayed retries. */
 export const RETRY_PREFIX = '__retry.'
 
@@ -21,24 +23,69 @@ export function undeliverableTopic(target: string): string {
   return UNDELIVERABLE_PREFIX + target
 }
 
-/** The topic whose ACLs apply: the target for one that has its records, and otherwise the topic itself. The progress of `send-back` has no records of it. */
+/** The topic that records which dead letters of `topic` were sent back. */
+export function progressTopic(topic: string): string {
+  return topic + PROGRESS_SUFFIX
+}
+
+/** The dead letter topic of a progress topic; null for any other topic. */
+export function progressSource(topic: string): string | null {
+  return topic.endsWith(PROGRESS_SUFFIX) ? topic.slice(0, -PROGRESS_SUFFIX.length) : null
+}
+
+/** The names of all companions that a topic can have. Each is created when it is first needed. */
+export function companionsOf(topic: string): readonly string[] {
+  const undeliverable = undeliverableTopic(topic)
+  return [scheduleTopic(topic), undeliverable, progressTopic(undeliverable), progressTopic(topic)]
+}
+
+/** The topic that has this one among its companions; null if there is none, as for the retry topic of a group. */
+export function ownerOf(topic: string): string | null {
+  if (isRetryTopic(topic)) return null
+  if (topic.startsWith(UNDELIVERABLE_PREFIX)) return (progressSource(topic) ?? topic).slice(UNDELIVERABLE_PREFIX.length)
+  return scheduleTarget(topic) ?? progressSource(topic)
+}
+
+/** The name of a companion when its owner is copied to `owner`. A topic without an owner is itself that copy. */
+export function companionFor(companion: string, owner: string): string {
+  return companionsOf(owner)[companionsOf(ownerOf(companion) ?? companion).indexOf(companion)] ?? owner
+}
+
+/**
+ * The companions that the controller deletes together with a topic. Waiting records must not reach a later topic of the
+ * same name, whereas undeliverable ones stay for an operator to decide.
+ */
+export function deletedWith(topic: string): readonly string[] {
+  return [scheduleTopic(topic)]
+}
+
+/** The topic whose ACLs apply: the owner for a companion that holds its records, and otherwise the topic itself. */
 export function authorizingTopic(topic: string): string {
-  const hasDeadLetters = topic.startsWith(UNDELIVERABLE_PREFIX) && !topic.endsWith('.sent-back')
+  const hasDeadLetters = topic.startsWith(UNDELIVERABLE_PREFIX) && progressSource(topic) === null
   return hasDeadLetters ? topic.slice(UNDELIVERABLE_PREFIX.length) : (scheduleTarget(topic) ?? topic)
 }
 
+/** Whether the topic is the retry topic of a group. */
 export function isRetryTopic(topic: string): boolean {
   return topic.startsWith(RETRY_PREFIX)
 }
 
-/** Whether it is one of these topics. No subscription pattern matches them, because their records were never delivered, or belong to one group. */
+/**
+ * Whether a topic holds waiting, undeliverable or retried records. Millrace matches no subscription pattern against it,
+ * because these records were never delivered, or belong to one group.
+ */
 export function isDeliveryTopic(topic: string): boolean {
   return topic.startsWith(SCHEDULE_PREFIX) || topic.startsWith(UNDELIVERABLE_PREFIX) || isRetryTopic(topic)
 }
 
+/** Whether a listing of all topics leaves this one out, because other clients match their patterns against it. */
+export function isUnlisted(topic: string): boolean {
+  return topic.startsWith(SCHEDULE_PREFIX) || isRetryTopic(topic)
+}
+
 /** Whether the metadata for clients marks a topic as internal. Dead letters are not, so that tools show them. */
 export function isListedAsInternal(topic: string): boolean {
-  return isInternalTopic(topic) || topic.startsWith(SCHEDULE_PREFIX) || isRetryTopic(topic)
+  return isInternalTopic(topic) || isUnlisted(topic)
 }
 
 /** Why records cannot be scheduled for a topic; null if they can. */
