@@ -12,9 +12,9 @@ export interface BrokerCounters {
   leaderAppends: number
   followerAppends: number
   followerBytes: number
-  /** Bytes sent to followers from the tail cache. */
+  /** Bytes of uncommitted batches that were sent to followers from the tail cache. */
   tailBytes: number
-  /** Bytes sent to followers that were read from disk. */
+  /** Bytes sent to followers that were committed already, or read from disk. */
   catchUpBytes: number
   /** The part of both that was sent to throttled replicas. */
   throttledBytes: number

@@ -41,10 +41,10 @@ describe('followers', () => {
     await cluster.broker(3).start()
     await cluster.isr('t', [1, 2, 3])
     expect((await same(cluster, 't', [1, 2, 3])).length).toBe(40)
-    // The tail cache has 32 MiB: older records come from disk.
+    // All records were committed before the late follower got them, whether they came from the cache or from disk.
     const { counters } = cluster.broker(1).running.status()
-    expect(counters.catchUpBytes).toBeGreaterThan(6_000_000)
-    expect(counters.tailBytes).toBeGreaterThan(40_000_000 + 20_000_000)
+    expect(counters.catchUpBytes).toBeGreaterThan(40_000_000)
+    expect(counters.tailBytes).toBeGreaterThan(40_000_000)
   })
 
   it('with an empty disk join the ISR only when they have copied all records', async () => {

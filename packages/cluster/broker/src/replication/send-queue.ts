@@ -19,6 +19,8 @@ export const CATCH_UP_WINDOW_BYTES: number = catchUpWindowBytes()
  * follower that hangs cannot monopolize the stream.
  */
 const RESERVE_FACTOR = 1.5
+/** After this many frames without room for replicas that catch up, they come first, or a busy link would starve them. */
+const MAX_SKIPPED_FRAMES = 3
 const READ_RETRY_US = 1_000_000
 /**
  * After a small frame, new batches wait until the follower has acknowledged it, for this time at most. They then share one frame: many small
@@ -61,6 +63,8 @@ export class SendQueue {
   private readonly reads = new Map<LogDirectory, number>()
   private inFlight = 0
   private catchUpInFlight = 0
+  /** The consecutive frames in which recent batches left no room for those of `catchUps`. */
+  private skippedFrames = 0
   /** When the last frame with recent batches was sent, and how many bytes of them it had. */
   private sentUs = -LINGER_US
   private sentBytes = 0
@@ -103,6 +107,7 @@ export class SendQueue {
    * anything else is appended.
    */
   fill(frame: OutgoingFrame): void {
+    if (this.skippedFrames++ >= MAX_SKIPPED_FRAMES) this.fillCatchUp(frame)
     if (!this.shouldLinger()) {
       const { remainingBytes } = frame
       const isFull = this.fillTails(frame)
@@ -168,7 +173,8 @@ export class SendQueue {
 
   private fillCatchUp(frame: OutgoingFrame): void {
     const { catchUps } = this
-    for (let at = 0; at < catchUps.length && (!frame.hasBatches || frame.remainingBytes >= partitionShareBytes());) {
+    if (hasRoom(frame)) this.skippedFrames = 0
+    for (let at = 0; at < catchUps.length && hasRoom(frame);) {
       if (this.catchUpInFlight >= catchUpWindowBytes() * RESERVE_FACTOR) return
       const session = catchUps[at] as SendSession
       if (!this.mayCatchUp(session)) {
@@ -296,6 +302,10 @@ export class SendQueue {
     this.inFlight -= bytes
     if (catchUp) this.catchUpInFlight -= bytes
   }
+}
+
+function hasRoom(frame: OutgoingFrame): boolean {
+  return !frame.hasBatches || frame.remainingBytes >= partitionShareBytes()
 }
 
 function fits(session: SendSession, usedBytes: number, windowBytes: number): boolean {

@@ -343,6 +343,41 @@ describe('what a follower gets', () => {
     expect(drain().sent.get(9)).toEqual([0])
   })
 
+  it('contains committed records for at most half of the window, even if they are cached', () => {
+    const { queue, session, drain, counters } = sending()
+    const partition = new Partition()
+    partition.append(60, 100_000)
+    partition.machine.highWatermark = 60
+    queue.add(session(partition, 1))
+    drain()
+    expect(counters.tailBytes).toBe(0)
+    expect(queue.inFlightBytes).toBeGreaterThanOrEqual(CATCH_UP_WINDOW_BYTES)
+    expect(queue.inFlightBytes).toBeLessThan(CATCH_UP_WINDOW_BYTES + 300_000)
+  })
+
+  it.each([
+    ['the cache', true, 4],
+    ['the disk', false, 8],
+  ])('contains committed records from %s although new ones could fill every frame', (_, prompt, expectedFrames) => {
+    const { queue, session } = sending()
+    const [lagging, busy] = [new Partition(), new Partition()]
+    lagging.append(1, 1000)
+    lagging.machine.highWatermark = 1
+    lagging.prompt = prompt
+    const [behind, inSync] = [session(lagging, 1), session(busy, 2)]
+    queue.add(behind)
+    let frames = 0
+    // The network is the bottleneck, so the stream blocks after each frame, and the window never fills.
+    for (; behind.next === 0 && frames < 20; frames++) {
+      busy.append(5, 200_000)
+      queue.add(inSync)
+      queue.fill(new OutgoingFrame())
+      queue.acked(inSync, inSync.next)
+      lagging.late.shift()?.()
+    }
+    expect(frames).toBe(expectedFrames)
+  })
+
   it('comes from the tail cache when the follower has caught up', () => {
     const { queue, session, drain, counters } = sending()
     const partition = new Partition()
