@@ -45,6 +45,8 @@ interface StagedAppend {
   bytes: number
   /** The batches may lack records in favor of later ones below this offset; 0 if they lack none. */
   compactedEnd: number
+  /** The log has not admitted them when they were due. */
+  isDelayed: boolean
 }
 
 /** The batches that a replica gets from its leader: checked on arrival, and written at the end of the turn with one write. */
@@ -53,6 +55,7 @@ export class FollowerAppends {
   private readonly deps: FollowerAppendsDeps
   private readonly log: GuardedLog
   private staged: StagedAppend | null = null
+  private batchCount = 0
 
   constructor(replica: FollowerReplica, deps: FollowerAppendsDeps, log: GuardedLog) {
     this.replica = replica
@@ -60,14 +63,19 @@ export class FollowerAppends {
     this.log = log
   }
 
-  /** Whether batches wait for their write. Otherwise the replica keeps no view of any message that `stage` was given. */
-  get hasStaged(): boolean {
-    return this.staged !== null
+  /** Whether staged batches wait for the disk, and not just for the end of the turn. */
+  get isWaiting(): boolean {
+    return this.log.appendsBlocked || this.staged?.isDelayed === true
   }
 
-  /** Whether a batch that waits for its write may be a view of this frame. */
-  holds(frame: Uint8Array): boolean {
-    return this.staged?.batches.some(({ buffer }) => buffer === frame.buffer) === true
+  /** The number of batches that were ever staged. */
+  get stagedCount(): number {
+    return this.batchCount
+  }
+
+  /** The number of those that were written or dropped. The replica keeps no view of them. */
+  get releasedCount(): number {
+    return this.batchCount - (this.staged?.batches.length ?? 0)
   }
 
   /** Checks and stages the batches of a message. Returns what is wrong with them, or null. */
@@ -101,6 +109,7 @@ export class FollowerAppends {
     // The leader compacts only below its high watermark.
     const isCompacted = baseOffset < highWatermark && checked.batches.some(hasOffsetGaps)
     const compactedEnd = isCompacted ? highWatermark : (staged?.compactedEnd ?? 0)
+    this.batchCount += checked.batches.length
     if (staged === null) {
       const copy = [...checked.batches]
       this.staged = {
@@ -113,6 +122,7 @@ export class FollowerAppends {
         logStart,
         bytes,
         compactedEnd,
+        isDelayed: false,
       }
       return null
     }
@@ -136,6 +146,7 @@ export class FollowerAppends {
       const { batches, bytes } = this.staged
       if (bytes === 0 || !this.mayWrite(this.staged)) return this.write()
       const count = admittedCount(this.replica.log, batches, bytes)
+      this.staged.isDelayed = count === 0
       if (count === 0) return this.deps.pending.delay(this, hasWritten)
       this.write(count)
     }

@@ -5,7 +5,6 @@ import {
   type PeerStream,
   type Timer,
   type World,
-  concatBytes,
   isRecyclable,
   recycle,
 } from '@millrace/base'
@@ -24,9 +23,12 @@ import {
 import { Backoff } from '../backoff.ts'
 import { findPeerAddress } from '../controller-link/listener-names.ts'
 import type { Membership } from '../controller-link/membership.ts'
-import type { FollowedSession } from '../replicas/follower-appends.ts'
+import type { FollowedSession, FollowerAppends } from '../replicas/follower-appends.ts'
 import type { BrokerReplica } from '../replicas/replica.ts'
+import { BatchAssembler } from './batch-assembler.ts'
+import { appendBytes } from './leader-frame.ts'
 
+type Append = TypeOf<typeof AppendMessage>
 type MessageOf<K extends PartitionMessage['kind']> = Extract<PartitionMessage, { kind: K }>
 export type ToLeader = MessageOf<'follow' | 'unfollow' | 'ack'>
 
@@ -42,6 +44,18 @@ export interface FollowerStreamDeps {
 interface Session extends FollowedSession {
   readonly replica: BrokerReplica
 }
+
+/** A replica has views of a frame until it has released this many batches. */
+interface FrameHolder {
+  readonly replicated: FollowerAppends
+  readonly until: number
+}
+
+/**
+ * Batches that wait for the disk are copied if they fill less than this part of their frame. The leader's window does
+ * not count the rest of the frame, so they could otherwise keep all the traffic of other partitions in memory.
+ */
+const MIN_HELD_SHARE = 1 / 16
 
 /**
  * The follower's side of the stream to one leader, for all partitions that it leads. Reconnects with backoff. The state machines of the partitions
@@ -64,7 +78,7 @@ export class FollowerStream {
   private readonly newest = new Map<BrokerReplica, number>()
   private readonly largeBatches = new BatchAssembler()
   /** The recyclable frames whose batches may not be written yet, with the replicas that received them. */
-  private readonly stagedFrames = new Map<Uint8Array, readonly BrokerReplica[]>()
+  private readonly stagedFrames = new Map<Uint8Array, readonly FrameHolder[]>()
   private unfollows: { session: number }[] = []
   private readonly follows = new Map<number, TypeOf<typeof Follow>>()
   private readonly acks = new Map<number, TypeOf<typeof Ack>>()
@@ -191,30 +205,33 @@ export class FollowerStream {
       this.deliver({ kind: 'accepted', ...accepted })
       if (producers !== null) this.sessions.get(accepted.session)?.replica.replicated.inheritProducers(producers)
     }
-    const receivers: BrokerReplica[] = []
+    const holders: FrameHolder[] = []
     for (const append of frame.append) {
       const session = this.sessions.get(append.session)
-      if (session !== undefined) receivers.push(session.replica)
-      const problem = session === undefined ? null : this.stage(session, append)
-      if (session !== undefined && problem !== null) this.reject(session, problem)
+      if (session === undefined) continue
+      const { replicated } = session.replica
+      const isCopied = replicated.isWaiting && appendBytes(append) < bytes.length * MIN_HELD_SHARE
+      const problem = this.stage(session, isCopied ? withCopiedBatches(append) : append)
+      if (problem !== null) this.reject(session, problem)
+      else if (!isCopied) holders.push({ replicated, until: replicated.stagedCount })
     }
     for (const { session, highWatermark, logStart } of frame.progress)
       this.deliver({ kind: 'progress', session, highWatermark, logStart })
     // A producer state and the pieces of a batch are kept for longer.
     if (!isRecyclable(bytes) || frame.accepted.length > 0 || frame.append.some(({ more }) => more)) return
-    this.stagedFrames.set(bytes, receivers)
+    this.stagedFrames.set(bytes, holders)
     this.wake()
   }
 
   private recycleWritten(): void {
-    for (const [bytes, receivers] of this.stagedFrames) {
-      if (receivers.some(({ replicated }) => replicated.holds(bytes))) continue
+    for (const [bytes, holders] of this.stagedFrames) {
+      if (holders.some(({ replicated, until }) => replicated.releasedCount < until)) continue
       this.stagedFrames.delete(bytes)
       recycle(bytes)
     }
   }
 
-  private stage(session: Session, message: TypeOf<typeof AppendMessage>): string | null {
+  private stage(session: Session, message: Append): string | null {
     const whole = this.largeBatches.take(message)
     if (whole === null || typeof whole === 'string') return whole
     return session.replica.replicated.stage(session, whole)
@@ -321,6 +338,10 @@ export class FollowerStream {
   }
 }
 
+function withCopiedBatches(append: Append): Append {
+  return { ...append, batches: append.batches.map((part) => new Uint8Array(part)) }
+}
+
 /** Empties the map, and returns what it had. */
 function takeValues<T>(map: Map<number, T>): readonly T[] {
   if (map.size === 0) return []
@@ -332,48 +353,4 @@ function takeValues<T>(map: Map<number, T>): readonly T[] {
 function sliceForFrame<T>(messages: readonly T[], from: number): readonly T[] {
   const max = LIMITS.followerFrameMessages
   return from === 0 && messages.length <= max ? messages : messages.slice(from, from + max)
-}
-
-type Append = TypeOf<typeof AppendMessage>
-
-/** Larger than any batch that a client can produce. */
-const MAX_BYTES = 512 << 20
-
-interface PartialBatch {
-  readonly first: Append
-  readonly pieces: Uint8Array[]
-  bytes: number
-}
-
-/** Joins batches that arrive in pieces because they are too large for a frame. Each session has at most one incomplete batch. */
-export class BatchAssembler {
-  private readonly partial = new Map<number, PartialBatch>()
-
-  /** Returns the message with the complete batch, null if pieces are missing, or an error message. */
-  take(message: Append): Append | string | null {
-    const partial = this.partial.get(message.session)
-    if (partial === undefined && !message.more) return message
-    const now = partial ?? { first: message, pieces: [], bytes: 0 }
-    if (now.first.baseOffset !== message.baseOffset)
-      return `a piece of the batch at offset ${message.baseOffset} follows an incomplete batch at ${now.first.baseOffset}`
-    for (const piece of message.batches) {
-      now.pieces.push(piece)
-      now.bytes += piece.length
-    }
-    if (now.bytes > MAX_BYTES) return `a batch is larger than ${MAX_BYTES} bytes`
-    if (message.more) {
-      this.partial.set(message.session, now)
-      return null
-    }
-    this.partial.delete(message.session)
-    return { ...message, batches: [concatBytes(now.pieces)] }
-  }
-
-  forget(session: number): void {
-    this.partial.delete(session)
-  }
-
-  clear(): void {
-    this.partial.clear()
-  }
 }

@@ -90,7 +90,7 @@ function* split(frame: LeaderFrame): Generator<LeaderFrame> {
   yield { ...next, append, progress: frame.progress }
 }
 
-function appendBytes({ batches }: Append): number {
+export function appendBytes({ batches }: Append): number {
   return batches.reduce((sum, part) => sum + part.length, 0)
 }
 

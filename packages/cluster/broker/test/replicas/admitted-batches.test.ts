@@ -54,7 +54,7 @@ describe('while a log admits only some of its staged batches', () => {
     const follower = cluster.named(2, 't')
     send(0, 1, 2, 3, 4, 5, 6, 7)
     await cluster.pass(50)
-    expect([await cluster.produce(1, 't', 1), follower.replicated.hasStaged]).toEqual([ErrorCode.NONE, true])
+    expect([await cluster.produce(1, 't', 1), follower.replicated.isWaiting]).toEqual([ErrorCode.NONE, true])
     await cluster.pass(2000)
     expect([offsets, follower.machine.highWatermark]).toEqual([[1, 2, 3, 4, 5, 6, 7, 8], 9])
   })

@@ -1,6 +1,6 @@
 import { LeaderFrame } from '@millrace/rpc'
 import { describe, expect, it } from 'vitest'
-import { BatchAssembler } from '../../src/replication/follower-stream.ts'
+import { BatchAssembler } from '../../src/replication/batch-assembler.ts'
 import { OutgoingFrame } from '../../src/replication/leader-frame.ts'
 
 const append = (session: number, baseOffset: number, batches: readonly Uint8Array[], more = false) => ({

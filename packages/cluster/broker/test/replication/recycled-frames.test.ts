@@ -1,0 +1,56 @@
+import { isRecyclable, overrideLimits } from '@millrace/base'
+import { crcMatches } from '@millrace/records'
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { FollowerStream } from '../../src/replication/follower-stream.ts'
+import { batchOf } from '../cluster.ts'
+import { VirtualCluster } from '../virtual-cluster.ts'
+
+beforeEach(() => {
+  const limits = overrideLimits({ ioWindowBytes: 4096, largeAppendBytes: 2000, delayedBytesPerLog: 1 })
+  return () => limits[Symbol.dispose]()
+})
+afterEach(() => vi.restoreAllMocks())
+
+/** The follower needs a second for each sync of partition 0. The simulated network overwrites recycled frames. */
+async function started() {
+  const cluster = new VirtualCluster('frames', 2)
+  const brokers = [1, 2]
+  await cluster.topic('t', [brokers, brokers])
+  for (const partition of [0, 1]) await cluster.produce(1, 't', partition)
+  cluster.setPersistentFault(2, { affects: (path) => path.includes('/t-0/'), extraUs: 1_000_000 })
+  const received = vi.spyOn(FollowerStream.prototype as unknown as { received(frame: Uint8Array): void }, 'received')
+  const { log } = cluster.named(2, 't')
+  const append = log.append.bind(log)
+  let intactCount = 0
+  log.append = (batches, ...rest) => {
+    intactCount += batches.filter((batch) => crcMatches(batch, 0)).length
+    return append(batches, ...rest)
+  }
+  /** Sends one frame, with a batch of each size for the partitions in order. */
+  const send = (...sizes: number[]): Promise<void> => {
+    for (const [partition, size] of sizes.entries())
+      cluster.named(1, 't', partition).produced.append(batchOf(['x'.repeat(size)]), 1, () => undefined)
+    return cluster.pass(20)
+  }
+  const heldFrames = (): number => received.mock.calls.filter(([frame]) => isRecyclable(frame)).length
+  return { cluster, send, heldFrames, intactBatches: () => intactCount }
+}
+
+it('a follower recycles each frame that has waited for the disk as soon as its batches are written', async () => {
+  const { cluster, send, heldFrames, intactBatches } = await started()
+  for (let count = 0; count < 5; count++) await send(4000)
+  expect([heldFrames(), intactBatches()]).toEqual([3, 2])
+  await cluster.pass(1200)
+  expect([heldFrames(), intactBatches()]).toEqual([2, 3])
+  await cluster.pass(5000)
+  expect([heldFrames(), intactBatches()]).toEqual([0, 5])
+})
+
+it('small batches that wait for the disk do not keep the traffic of other partitions in memory', async () => {
+  const { cluster, send, heldFrames, intactBatches } = await started()
+  for (let count = 0; count < 3; count++) await send(4000)
+  for (let count = 0; count < 30; count++) await send(10, 1800)
+  expect([cluster.named(2, 't', 1).log.endOffset, heldFrames()]).toEqual([31, 1])
+  await cluster.pass(8000)
+  expect([heldFrames(), intactBatches()]).toEqual([0, 33])
+})
