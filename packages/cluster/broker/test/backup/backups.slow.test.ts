@@ -114,6 +114,22 @@ it('holds acknowledgements during a cut, and releases them if the taker stalls',
   expect(await site.values()).toBe('x')
 })
 
+it('reuses the memory of its packs and reads without mixing up their records', async () => {
+  using _limits = overrideLimits({ packBytes: 8192, uploadPieceBytes: 1 })
+  const site = await Site.with({})
+  const { leader } = site.cluster
+  const letters = Array.from({ length: 80 }, (_, at) => String.fromCharCode(40 + at))
+  for (const letter of letters)
+    await site.cluster.answer((done) => leader.produced.append(batchOf([letter.repeat(2100)]), -1, done))
+  using put = vi.spyOn(Bucket.prototype, 'put')
+  using read = vi.spyOn(leader.log, 'readPinned')
+  await site.take()
+  expect(put).toHaveBeenCalledTimes(20)
+  expect(new Set(put.mock.calls.map(([, bytes]) => bytes.buffer)).size).toBeLessThanOrEqual(5)
+  expect(new Set(read.mock.results.map(({ value }) => value.parts[0].buffer)).size).toBe(20)
+  expect(await site.values()).toBe(letters.join(''))
+})
+
 it('uploads only new records after the taker and leader has failed', async () => {
   const site = await Site.with({}, { replicas: [1, 2, 3] })
   await site.cluster.write(2)
