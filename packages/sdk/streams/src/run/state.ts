@@ -3,6 +3,7 @@ import { errorMessage, type Logger, MillraceError } from '@millrace/base'
 import type { StoreChange, StoredValue } from '../task/store.ts'
 import type { RestoreCounts } from './restore-counts.ts'
 import { type Database, type DatabaseChange, type KeyRange, sleep, type World } from './world.ts'
+import { countWrites, linkWrite } from './write-chain.ts'
 
 /** The position of a task's state. It is written in the same batch as the data. */
 export interface StatePosition {
@@ -54,13 +55,15 @@ export class State implements AsyncDisposable {
   position: StatePosition
   private readonly world: World
   private database: Database
+  private writes: number
   private readonly prefixes = new Map<string, Buffer>()
   private isDamaged = false
   /** While the database is closed for a checkpoint. */
   private pause: Promise<void> | null = null
   private readonly queries = new Set<Promise<unknown>>()
 
-  private constructor(world: World, path: string, database: Database) {
+  private constructor(world: World, path: string, { database, writes }: { database: Database; writes: number }) {
+    this.writes = writes
     this.world = world
     this.path = path
     this.database = database
@@ -90,7 +93,7 @@ export class State implements AsyncDisposable {
     let database: Database | undefined
     try {
       database = await world.disk.openDatabase(path)
-      return new State(world, path, database)
+      return new State(world, path, { database, writes: await countWrites(database) })
     } catch (error) {
       await database?.close()
       if (errorCode(error) !== 'LEVEL_CORRUPTION') throw openError(path, error)
@@ -163,7 +166,7 @@ export class State implements AsyncDisposable {
     )
   }
 
-  /** Writes the changes and the new position atomically. With `null`, the offsets of the state are cleared. */
+  /** Writes the changes and the new position atomically, one call at a time. With `null`, the offsets are cleared. */
   async write(changes: readonly StoreChange[], position: PositionChange): Promise<void> {
     const { offsets, changelogs, topicIds, begins } = this.position
     const next = {
@@ -178,7 +181,7 @@ export class State implements AsyncDisposable {
       this.encodeKey(store, key),
       value && encodeValue(value, timestamp),
     ])
-    batch.push([POSITION, Buffer.from(JSON.stringify(next))])
+    batch.push([POSITION, Buffer.from(JSON.stringify(next))], ...linkWrite(++this.writes))
     try {
       await this.database.write(batch)
     } catch (error) {
