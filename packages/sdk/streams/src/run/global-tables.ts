@@ -14,8 +14,8 @@ import { backoffMs } from './task-runner.ts'
 import { resolveStateDir } from './task-state.ts'
 import { sleep } from './world.ts'
 
-/** After a longer outage the tables are compared with their topics again, because tombstones may be gone. It is within the margin of `isTooOld`. */
-const MAX_OUTAGE_MS = 600_000
+/** How often the tables are compared with their topics. Only a comparison shows that they are complete. */
+const COMPARE_MS = 600_000
 
 interface GlobalTablesDeps extends Omit<TaskDeps, 'global'> {
   /** Resolves when no task processes records. They continue when the tables are `loaded`. */
@@ -31,8 +31,6 @@ export class GlobalTables {
   private readonly prepare: ReturnType<typeof preparation>
   private readonly events = new EventEmitter().setMaxListeners(0)
   private isLoaded = true
-  /** How many partitions the topics had when the last read began. */
-  private assignedCount = 0
   private restarting = new AbortController()
   private readonly closing = new AbortController()
   private following: Promise<void> = Promise.resolve()
@@ -74,7 +72,7 @@ export class GlobalTables {
     const { sources } = deps.topology.globals
     if (sources.length === 0) return tables
     tables.isLoaded = false
-    await tables.read().catch(async (error: unknown) => {
+    await tables.catchUp().catch(async (error: unknown) => {
       await tables.close()
       throw error
     })
@@ -118,7 +116,8 @@ export class GlobalTables {
     const { signal } = this.closing
     for (let failures = 0; !signal.aborted;)
       try {
-        await this.read()
+        const backlogs = await this.catchUp()
+        await this.tail(backlogs)
         failures = 0
       } catch (error) {
         if (signal.aborted) return
@@ -129,27 +128,48 @@ export class GlobalTables {
       }
   }
 
-  /** Loads incomplete tables up to the end of their topics, or follows complete ones. */
-  private async read(): Promise<void> {
+  /**
+   * Reads the topics to their ends, and resolves with their partitions. After partitions are added, a key can have
+   * values in two of them, so the records are applied in timestamp order.
+   */
+  private async catchUp(): Promise<readonly Backlog[]> {
     const { signal } = (this.restarting = new AbortController())
     const startedAt = this.deps.world.wallMs()
     const backlogs = await this.positions(startedAt)
-    if (signal.aborted) return
-    const assign = backlogs.map(({ assignment }) => assignment)
-    // After partitions are added, a key can have values in two of them. Only a load applies those in timestamp order.
-    if (assign.length !== this.assignedCount) this.isLoaded = false
-    this.assignedCount = assign.length
-    const isLoading = !this.isLoaded
-    const { client } = this.deps
-    const batches = isLoading
-      ? readMerged(this.deps, backlogs, signal)
-      : client.consumer({ assign, signal, giveUpAfterMs: MAX_OUTAGE_MS }).batches()
-    for await (const records of batches) await this.add(records)
-    if (isLoading ? signal.aborted : this.closing.signal.aborted) return
-    // A table that was followed is complete, however long ago its last record came.
-    await this.state.write([], { completeAt: isLoading ? startedAt : this.deps.world.wallMs() })
-    this.isLoaded = !signal.aborted
+    await this.apply(readMerged(this.deps, backlogs, signal), startedAt)
+    // A partition can end with transaction markers, which the table does not lack.
+    const ends = backlogs.map(({ assignment, end }) => [partitionName(assignment), end] as const)
+    const offsets = Object.fromEntries(ends.filter(([name, end]) => end > (this.state.position.offsets[name] ?? end)))
+    if (!signal.aborted) await this.state.write([], { offsets, completeAt: startedAt })
+    if (!signal.aborted) this.isLoaded = true
     this.events.emit('loaded')
+    return backlogs
+  }
+
+  /** Applies new records until the next comparison. */
+  private async tail(backlogs: readonly Backlog[]): Promise<void> {
+    const { world, client } = this.deps
+    const { offsets, completeAt } = this.state.position
+    const { signal } = this.restarting
+    if (signal.aborted) return
+    const assign = backlogs.map(({ assignment }) => {
+      const offset = offsets[partitionName(assignment)]
+      return offset === undefined ? assignment : { ...assignment, from: { offset } }
+    })
+    const timer = world.after(COMPARE_MS, () => this.restarting.abort())
+    try {
+      await this.apply(client.consumer({ assign, signal }).batches(), completeAt)
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  /** After a long outage or suspension, compaction may have removed tombstones before the next batch. */
+  private async apply(batches: AsyncIterable<readonly ConsumedRecord[]>, comparedAt: number): Promise<void> {
+    for await (const records of batches) {
+      if (isTooOld(comparedAt, this.deps.world.wallMs())) return this.restarting.abort()
+      await this.add(records)
+    }
   }
 
   /** Where to resume. A table is rebuilt if its topic was recreated or restored, or has removed tombstones that the state has not seen. */
@@ -163,6 +183,7 @@ export class GlobalTables {
     const found: Backlog[] = []
     for (const described of await client.admin.describeTopics(topics, { signal })) {
       const { name: topic, topicId, partitions } = described
+      if (this.counts.get(topic) !== partitions.length) this.isLoaded = false
       this.counts.set(topic, partitions.length)
       const restores = restoreCounts([described])
       const topicPartitions = partitions.map((_, partition) => ({ topic, partition }))
@@ -205,8 +226,6 @@ export class GlobalTables {
     }
     await this.state.write(this.task.commit().changes, {
       offsets: Object.fromEntries(Array.from(lastRecords.values(), (last) => [partitionName(last), last.offset + 1])),
-      // Afterwards it follows the topics closely.
-      ...(this.isLoaded ? { completeAt: this.deps.world.wallMs() } : {}),
     })
     this.task.written()
   }

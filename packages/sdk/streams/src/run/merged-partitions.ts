@@ -10,7 +10,7 @@ const MAX_BATCH_RECORDS = 10_000
 
 /** A partition, and the offset that a load must at least reach. */
 export interface Backlog {
-  readonly assignment: Assignment
+  readonly assignment: Assignment & { readonly partition: number }
   readonly end: number
 }
 
