@@ -1,13 +1,12 @@
 import { type Logger, MillraceError } from '@millrace/base'
 import type { Client, ClientTimer } from '@millrace/client'
+import { OutageWatch, type OutageWatchDeps } from './outage-watch.ts'
 import { type RestoreCounts, restoreCounts, predatesRestore } from './restore-counts.ts'
 import { findTopics } from './topics.ts'
-import type { World } from './world.ts'
 
-const POLL_INTERVAL_MS = 10_000
+const POLL_INTERVAL_MS = { min: 1_000, max: 10_000 }
 
-export interface InputWatchDeps {
-  readonly world: World
+export interface InputWatchDeps extends OutageWatchDeps {
   readonly client: Client
   /** The topics that are read, and that of the stored topology. */
   readonly topics: readonly string[]
@@ -22,6 +21,8 @@ export interface InputWatchDeps {
 export class InputWatch {
   /** The cluster has none of the topics, like one that has replaced a lost cluster and awaits its restore. */
   isClusterEmpty = false
+  /** The tasks may be restarting or waiting for a commit during an outage, and then do not notice it themselves. */
+  readonly outage: OutageWatch
   private readonly deps: InputWatchDeps
   private readonly timer: ClientTimer
   private readonly closing = new AbortController()
@@ -31,7 +32,10 @@ export class InputWatch {
 
   constructor(deps: InputWatchDeps) {
     this.deps = deps
-    this.timer = deps.world.every(POLL_INTERVAL_MS, () => void this.look()).unref()
+    this.outage = new OutageWatch(deps)
+    // An outage must be noticed before it can make an input idle.
+    const intervalMs = Math.min(Math.max(deps.idleMs / 4, POLL_INTERVAL_MS.min), POLL_INTERVAL_MS.max)
+    this.timer = deps.world.every(intervalMs, () => void this.look()).unref()
   }
 
   /** Checks now, unless the last check is younger than `maxAgeMs`. Never rejects. */
@@ -61,7 +65,7 @@ export class InputWatch {
 
   private async compare(): Promise<void> {
     const { client, topics, partitionCount, changed } = this.deps
-    const present = await findTopics(client, topics, { signal: this.closing.signal })
+    const present = await this.outage.observe(findTopics(client, topics, { signal: this.closing.signal }))
     const restores = restoreCounts(present)
     const hasGrown = present.some(({ name, partitions }) => partitions.length > partitionCount(name))
     if (predatesRestore({ restores: this.restores }, restores)) await changed('restored')

@@ -1,17 +1,16 @@
 import { isRetriable } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { Input, type InputPosition } from './input.ts'
-import type { RunSettings } from './options.ts'
+import { OutageWatch, type OutageWatchDeps } from './outage-watch.ts'
 import type { World } from './world.ts'
 
 /** For how long a partition is assumed to be caught up. */
 const CHECKED_MS = 100
 const RETRY_MS = 5
 
-export interface InputsDeps {
-  readonly world: World
+export interface InputsDeps extends OutageWatchDeps {
   readonly client: Client
-  readonly settings: Pick<RunSettings, 'clock'>
+  readonly watch: { readonly outage: Pick<OutageWatch, 'isRecent'> }
 }
 
 /** The partitions that a task reads. It interleaves them by event time, so records wait until those that the cluster has in the other topics have been fetched. */
@@ -19,6 +18,7 @@ export class Inputs {
   private readonly world: World
   private readonly client: Client
   private readonly all: readonly Input[]
+  private readonly outages: { readonly partitions: OutageWatch; readonly cluster: Pick<OutageWatch, 'isRecent'> }
   private readonly idleMs: number
   private readonly testClock: { now(): number } | null
   /** By input: when it was last known to be caught up with its partition. */
@@ -34,7 +34,9 @@ export class Inputs {
   private failure: { readonly error: unknown } | null = null
 
   /** A partition is treated as idle for up to `idleMs` after it was last seen to have no more records. */
-  constructor({ world, client, settings }: InputsDeps, positions: readonly InputPosition[], idleMs: number) {
+  constructor(deps: InputsDeps, positions: readonly InputPosition[], idleMs: number) {
+    const { world, client, settings, watch } = deps
+    this.outages = { partitions: new OutageWatch(deps), cluster: watch.outage }
     this.world = world
     this.createdAt = world.now()
     this.startedAt = world.wallMs() - this.createdAt
@@ -80,10 +82,11 @@ export class Inputs {
     this.heldSince.delete(input)
   }
 
-  /** Topics with buffered records, or that may have records from before the start. */
+  /** Topics with buffered records, or that may have records from before the start or from an outage. */
   get unread(): string[] {
     const unseen = this.all.filter((input) => input.head === undefined && !this.atEnd.has(input))
     if (unseen.length > 0 && !this.isFetchingEnds) void this.fetchEndOffsets(unseen)
+    if (this.outages.partitions.isRecent || this.outages.cluster.isRecent) return this.all.map(({ topic }) => topic)
     return this.all.filter((input) => input.head !== undefined || unseen.includes(input)).map(({ topic }) => topic)
   }
 
@@ -137,7 +140,8 @@ export class Inputs {
     try {
       const { admin } = this.client
       const partitions = inputs.map(({ topic, partition }) => ({ topic, partition }))
-      const ends = await admin.partitionOffsets(partitions, 'latest')
+      const ends = await this.outages.partitions.observe(admin.partitionOffsets(partitions, 'latest'))
+      if (ends.includes(null)) this.outages.partitions.note()
       // An open transaction is waited for no longer than an idle input. After that, its records are ignored for now.
       const limit = this.world.now() - 2 * this.idleMs
       const isOverdue = (input: Input): boolean => (this.heldSince.get(input) ?? Infinity) < limit

@@ -9,7 +9,7 @@ import { toTimestamp, withAnyTime } from '../task/topic-limits.ts'
 import { CommitWait } from './commit-wait.ts'
 import { Failures } from './failures.ts'
 import type { InputPosition } from './input.ts'
-import { Inputs } from './inputs.ts'
+import { Inputs, type InputsDeps } from './inputs.ts'
 import { MarkerWriter } from './markers.ts'
 import type { RunSettings } from './options.ts'
 import type { CommitRecord, Outputs } from './outputs.ts'
@@ -31,7 +31,7 @@ export interface TaskDeps {
   readonly global: (store: string) => Store<unknown, unknown>
 }
 
-export interface LoopDeps extends TaskDeps {
+export interface LoopDeps extends TaskDeps, Pick<InputsDeps, 'watch'> {
   readonly subTopology: SubTopology
   readonly partition: number
   readonly state: State

@@ -110,6 +110,8 @@ export class Worker implements AsyncDisposable {
     })
     this.watch = new InputWatch({
       world,
+      settings,
+      idleMs: deps.idleMs,
       client,
       partitionCount: (topic) =>
         Math.min(counts.get(topic) ?? Infinity, this.globals?.partitionCount(topic) ?? Infinity),

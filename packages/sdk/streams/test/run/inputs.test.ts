@@ -4,7 +4,7 @@ import { expect, it, vi } from 'vitest'
 import { PROCESS } from '../../src/run/process-world.ts'
 import { Inputs } from '../../src/run/inputs.ts'
 
-const DEPS = { world: PROCESS, settings: { clock: null } }
+const DEPS = { world: PROCESS, settings: { clock: null }, idleMs: 400, watch: { outage: { isRecent: false } } }
 
 it('the clock of a task stands still while nobody knows whether its inputs are silent', async () => {
   await using cluster = await createTestCluster({ topics: { lines: {} } })

@@ -27,6 +27,7 @@ it('deletes records between two parts only as far as the group has passed them',
   const commits: (readonly NewOffset[])[] = []
   using loop: TaskLoop = await TaskLoop.create({
     world: PROCESS,
+    watch: { outage: { isRecent: false } },
     client,
     topology,
     subTopology,

@@ -1,0 +1,55 @@
+import { isRetriable } from '@millrace/base'
+import type { RunSettings } from './options.ts'
+import type { World } from './world.ts'
+
+export interface OutageWatchDeps {
+  readonly world: World
+  readonly settings: Pick<RunSettings, 'clock'>
+  readonly idleMs: number
+}
+
+/** A call that takes this many ticks shows an outage. A stall of this process counts as one tick, however long it is. */
+const OUTAGE_TICKS = 8
+const TICK_MS = 250
+const MAX_RECOVERY_MS = 60_000
+
+/**
+ * Notices that the cluster does not respond. Producers buffer their records during an outage and reconnect at different
+ * times, so a partition without records is not idle until they have had time to deliver them.
+ */
+export class OutageWatch {
+  private readonly world: World
+  private readonly clock: { now(): number }
+  private readonly recoveryMs: number
+  private seenAt = -Infinity
+
+  constructor({ world, settings, idleMs }: OutageWatchDeps) {
+    this.world = world
+    this.clock = settings.clock ?? world
+    this.recoveryMs = TICK_MS + Math.min(idleMs, MAX_RECOVERY_MS)
+  }
+
+  /** Whether there is an outage, or producers may still be recovering from one. */
+  get isRecent(): boolean {
+    return this.clock.now() - this.seenAt <= this.recoveryMs
+  }
+
+  /** Records that there is an outage now. */
+  note(): void {
+    this.seenAt = this.clock.now()
+  }
+
+  /** Waits for a call that a healthy cluster answers at once. */
+  async observe<T>(call: Promise<T>): Promise<T> {
+    let ticks = 0
+    const timer = this.world.every(TICK_MS, () => ++ticks >= OUTAGE_TICKS && this.note()).unref()
+    try {
+      return await call
+    } catch (error) {
+      if (isRetriable(error)) this.note()
+      throw error
+    } finally {
+      timer.cancel()
+    }
+  }
+}
