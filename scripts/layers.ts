@@ -25,6 +25,9 @@ const E2E_GROUPS = ['harness', 'faults', 'compat', 'bench', 'features']
 const E2E_INTERNALS =
   /\/(?:sim\/src\/planted\/.*|testing\/src\/ports|base\/src\/(?:\w+\/)?limits|controller\/src\/index|controller-link\/(?:membership|controller-session))\.ts$/
 
+/** The simulator runs the random programs of the streams tests, which a published package must not export. */
+const STREAMS_MODEL = '/sdk/streams/test/model/index.ts'
+
 const CORE = ['base', 'settings', 'codec', 'records', 'protocol', 'rpc', 'security']
 const MACHINES = ['raft', 'metadata', 'replication', 'groups', 'transactions', 'share']
 const NODE = [...CORE, ...MACHINES, 'storage', 'tiering', 'runtime', 'controller', 'broker', 'kafka-api']
@@ -233,6 +236,7 @@ function checkImports(name: string, allowed: readonly string[], path: string): v
       problems.push(`${where}: import the package itself, not its file ${specifier}`)
     if (specifier.startsWith('node:') && PURE.includes(name))
       problems.push(`${where}: ${name} is pure and may not import ${specifier}`)
+    if (name === 'sim' && specifier.endsWith(STREAMS_MODEL)) continue
     if (specifier.startsWith('.') && relative(sourceOf(name), join(dirname(path), specifier)).startsWith('..'))
       problems.push(`${where}: ${specifier} is outside of the package`)
   }

@@ -108,6 +108,7 @@ function simulations(seed: number): readonly Search[] {
     scenario('tiered', ['sim', 'tiering'], 60),
     scenario('restores', ['sim', 'tiering', 'server'], 60),
     scenario('migration', ['sim', 'migration'], 30),
+    scenario('streams', ['sim', 'streams'], 60),
     scenario('schedules', ['sim', 'scheduler', 'server'], 30),
     scenario('disks', ['sim', 'broker', 'storage'], 30),
     scenario('clocks', ['sim', 'broker', 'tiering'], 30),

@@ -22,6 +22,7 @@ const RUNS: readonly (Omit<ManyOptions, 'seconds'> & { readonly first: number })
   { scenario: 'disks', first: 1, count: 17 },
   { scenario: 'clocks', first: 1, count: 12 },
   { scenario: 'operators', first: 1, count: 12 },
+  { scenario: 'streams', first: 1, count: 21 },
   { scenario: 'schedules', first: 1, count: 10 },
 ]
 

@@ -16,14 +16,14 @@ const MINUTE = 60_000
 export const HOUR = 3_600_000
 
 /** How the records of the topic `out` are compared: all of them, or the last one of each key and window. */
-interface Program {
+export interface Program {
   readonly text: string
   readonly app: App
   readonly kind: 'rows' | 'last'
   readonly model: (input: readonly Arrival[]) => readonly Row[]
 }
 
-interface Row {
+export interface Row {
   readonly key: string | null
   readonly value: object | null
 }
@@ -89,7 +89,7 @@ export function timeCase(seed: number): Case {
   }
 }
 
-function programOf(flows: Flows): Program {
+export function programOf(flows: Flows): Program {
   const { app, random, failures } = flows
   const kind = random.pick(['rows', 'onClose', 'onChange', 'table'] as const)
   if (kind === 'table') {
@@ -215,7 +215,7 @@ export function resultsOf({ out }: Outcome): Row[] {
   }))
 }
 
-function rowsAsText(rows: readonly Row[], kind: Program['kind']): string[] {
+export function rowsAsText(rows: readonly Row[], kind: Program['kind']): string[] {
   if (kind === 'rows') return rows.map(asText).sort()
   const last = new Map<string, string>()
   for (const { key, value } of rows) {

@@ -17,6 +17,7 @@ import { RESILIENCE_BUGS } from './resilience-bugs.ts'
 import { RESTORE_BUGS } from './restore-bugs.ts'
 import { SCHEDULE_BUGS } from './schedule-bugs.ts'
 import { STORAGE_BUGS } from './storage-bugs.ts'
+import { STREAMS_BUGS } from './streams-bugs.ts'
 import { TIERED_BUGS } from './tiered-bugs.ts'
 import { TRANSACTION_BUGS } from './transaction-bugs.ts'
 
@@ -38,6 +39,7 @@ export const BUG_GROUPS: ReadonlyMap<string, readonly PlantedBug[]> = new Map([
   ['tiered', TIERED_BUGS],
   ['restores', RESTORE_BUGS],
   ['schedules', SCHEDULE_BUGS],
+  ['streams', STREAMS_BUGS],
   ['migration', MIGRATION_BUGS],
   ['moves', MOVE_BUGS],
   ['resilience', RESILIENCE_BUGS],

@@ -15,7 +15,7 @@ const S = 1_000_000
 
 /** The nodes of a plan once more, with empty disks and a network of their own. */
 export class NewSite implements NodeWatcher {
-  readonly env: SimEnv
+  readonly env: SimEnv & { readonly network: Network }
   private readonly deps: ScenarioDeps
   private readonly bucket: SimBucket
   private readonly network: Network

@@ -80,6 +80,7 @@ export function describePlan(plan: Plan): string {
     ...(plan.isMoving === true ? [`migration: ${drawMigrationPlan(plan.seed).trap}`] : []),
     ...(plan.restores === undefined ? [] : [`restores ${JSON.stringify(plan.restores)}`]),
     ...(plan.schedules === undefined ? [] : [`schedules ${JSON.stringify(plan.schedules)}`, describeClocks(plan)]),
+    ...(plan.streams === undefined ? [] : [`streams ${JSON.stringify(plan.streams)}`]),
     ...(plan.limits === undefined ? [] : [describeLimits(plan.limits)]),
     `network ${JSON.stringify(plan.network)}`,
     `disk ${JSON.stringify(plan.disk)}`,

@@ -8,6 +8,7 @@ import type { ProgramPlan } from '../workload/programs/plan.ts'
 import type { TieredPlan } from '../workload/tiered/plan.ts'
 import type { QueuesPlan } from '../workload/queues/plan.ts'
 import type { SchedulesPlan } from '../workload/schedules/plan.ts'
+import type { StreamsPlan } from '../workload/streams/plan.ts'
 import type { Action } from './action.ts'
 
 /** Faults of a whole node. They hit the active controller, or a broker that is not. */
@@ -170,6 +171,8 @@ export interface Plan {
   readonly restores?: RestoresPlan
   /** Programs that schedule records. Absent in plans without them. */
   readonly schedules?: SchedulesPlan
+  /** A stream processing application. Absent in plans without one. */
+  readonly streams?: StreamsPlan
   /** Absent in plans with the limits of production. */
   readonly limits?: SmallLimits
   /** Nodes that stay down after the faults have ended. The cluster must work without them. */

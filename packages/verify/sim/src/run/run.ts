@@ -35,8 +35,8 @@ export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<Run
 }
 
 async function simulationOf(plan: Plan): Promise<Simulation> {
-  const { restores, schedules, keepUp } = plan
-  if ((plan.tiered ?? restores ?? schedules) !== undefined) await preloadModules()
+  const { restores, schedules, streams, keepUp } = plan
+  if ((plan.tiered ?? restores ?? schedules ?? streams) !== undefined) await preloadModules()
   if (restores !== undefined)
     return new Simulation(
       plan,
@@ -49,6 +49,14 @@ async function simulationOf(plan: Plan): Promise<Simulation> {
       async () => undefined,
       (_, deps) => new SchedulesRun(schedules, deps),
     )
+  if (streams !== undefined) {
+    const { StreamsRun } = await import('./streams-run.ts')
+    return new Simulation(
+      plan,
+      async () => undefined,
+      (_, deps) => new StreamsRun(plan, streams, deps),
+    )
+  }
   if (keepUp !== undefined)
     return new Simulation(
       plan,

@@ -317,6 +317,7 @@ const SCENARIOS = {
   restores: none,
   clocks: none,
   schedules: none,
+  streams: none,
   mixed: none,
 }
 

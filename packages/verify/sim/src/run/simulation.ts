@@ -13,6 +13,7 @@ import { COMPACTED_TOPIC } from '../workload/compacted/compacted-topic.ts'
 import { releasingSignals } from '../workload/programs/client-process.ts'
 import { COMPACTED_STEPS } from '../workload/restores/ledger.ts'
 import { SCHEDULE_TOPIC } from '../workload/schedules/plan.ts'
+import { PRICES } from '../workload/streams/plan.ts'
 import { createWorkload } from '../workload/workload.ts'
 import { clientsEndUs, compactedMigrationTopics } from './migration-plan.ts'
 import { AcceptedLosses } from './accepted-loss.ts'
@@ -163,8 +164,8 @@ export class Simulation implements NodeWatcher {
   }
 
   private async phases(): Promise<void> {
-    const { queues, tiered, restores, schedules, hasOperators } = this.plan
-    if ((queues ?? tiered ?? restores ?? schedules ?? hasOperators) !== undefined)
+    const { queues, tiered, restores, schedules, streams, hasOperators } = this.plan
+    if ((queues ?? tiered ?? restores ?? schedules ?? streams ?? hasOperators) !== undefined)
       this.scenarioRun = this.selectScenarioRun()
     this.cluster.startAll()
     this.nemesis.start()
@@ -339,6 +340,7 @@ export class Simulation implements NodeWatcher {
         ...compactedQueueTopics(this.plan.queues),
         COMPACTED_STEPS,
         SCHEDULE_TOPIC,
+        PRICES,
       ],
       fsync: !this.losses.inPageCache,
       requestedMinimums: (name) =>

@@ -41,7 +41,7 @@ export function withSmallLimits(plan: Plan): Plan {
   const drawOf = (label: string): Draw => new Draw(new SeededRandom(`knobs/${plan.seed}/${label}`))
   const draw = drawOf('plan')
   // Consumer programs test the client, and small limits would only make the nodes slower.
-  if (!draw.chance(SMALL_PERCENT) || (plan.consumers ?? plan.keepUp) !== undefined) return plan
+  if (!draw.chance(SMALL_PERCENT) || (plan.consumers ?? plan.keepUp ?? plan.streams) !== undefined) return plan
   const percent = draw.pick(SHARES_PERCENT)
   const rows = { ...LIMIT_TABLE, requestBudgetBytes: { value: Infinity, min: MIN_REQUEST_BUDGET } }
   const values = Object.entries(rows).flatMap(([name, { value, min }]) => {

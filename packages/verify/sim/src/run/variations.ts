@@ -18,6 +18,7 @@ import { withRestores, withSlowBackups } from './restore-plans.ts'
 import { withRestorePoints } from './restore-points-plan.ts'
 import type { ScenarioName } from './scenarios.ts'
 import { withSchedules } from './schedules-plan.ts'
+import { withStreams } from './streams-plan.ts'
 import { withTierHandovers, withTiers } from './tiered-plan.ts'
 import { withFinalization } from './finalization.ts'
 
@@ -59,6 +60,7 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   restores: withRestorePoints,
   clocks: withWrongClocks,
   schedules: withSchedules,
+  streams: (plan) => withStreams(withoutFaultsAndClients(plan)),
   'lasting-fault': withLastingFault,
   'odd-names': (plan) => withForeignFiles(withDrawnNames(until(plan, 20 * S))),
   'new-topics': withNewTopics,

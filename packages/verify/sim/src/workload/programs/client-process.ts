@@ -36,6 +36,8 @@ export interface ProcessDeps {
   readonly trace: (text: string) => void
   /** Called for each connection that is opened. */
   readonly connecting: (to: string) => void
+  /** Returns the network for the next connection. The default is that of `env`. */
+  readonly streams?: () => ByteStreams
 }
 
 /** A process that uses the real client: the clocks, timers, random numbers and sockets of the client, which end with it. */
@@ -152,7 +154,10 @@ export class ClientProcess implements ClientWorld {
     const { errorsPer1000, trace, connecting } = this.deps
     connecting(formatAddress(to))
     const errors = errorsPer1000() > 0 ? new ResponseErrors(this.errors, errorsPer1000, trace) : null
-    const socket = new SimSocket(this.streams, to, handler, { errors, ended: (one) => this.open.delete(one) })
+    const socket = new SimSocket(this.deps.streams?.() ?? this.streams, to, handler, {
+      errors,
+      ended: (one) => this.open.delete(one),
+    })
     this.open.set(socket, `a connection to ${formatAddress(to)}`)
     return socket
   }

@@ -1,0 +1,105 @@
+import { json } from '@millrace/client'
+import { type App, type GlobalTable, streams } from '@millrace/streams'
+import { type Program, programOf, type Row, rowsAsText, without } from './cases.ts'
+import { type Flow, Flows } from './flows.ts'
+import { tableOf, type Value } from './items.ts'
+import { Random } from './random.ts'
+import type { Arrival } from './world.ts'
+
+/** The topic of a global table that streams look up. It never changes, so the time of a lookup does not matter. */
+export const RATES = 'rates'
+
+export interface ProgramOptions {
+  readonly seed: number
+  readonly guarantee: 'exactlyOnce' | 'atLeastOnce'
+  readonly idleMs: number
+  readonly lateMs: number
+  readonly hasGlobalTables: boolean
+  /** Whether streams reach their state only through repartition topics, so that their inputs can grow. */
+  readonly isRepartitioned: boolean
+  /** A regular expression that the text of the program must match. */
+  readonly pattern: string
+}
+
+/** A repeated record changes the results of these steps in ways that the model cannot bound. */
+const COUNTS_REPEATS = /groupBy|aggregate|process|s (left|outer)|window\(\w+ \d+s\)/
+const MAX_SUB_TOPOLOGIES = 3
+
+/** A random program for real workers, and the batch computation that judges its results. */
+export class SimulatedProgram {
+  readonly app: App
+  readonly text: string
+  private readonly program: Program
+  private readonly mayRepeat: boolean
+
+  constructor(options: ProgramOptions) {
+    const random = new Random(options.seed)
+    this.mayRepeat = options.guarantee === 'atLeastOnce'
+    const fits = ({ app, text }: Program): boolean => {
+      const { parts } = app.topology()
+      if (!new RegExp(options.pattern).test(text) || (this.mayRepeat && COUNTS_REPEATS.test(text))) return false
+      return parts.length <= MAX_SUB_TOPOLOGIES && parts.some(({ stores }) => stores.length > 0)
+    }
+    do this.program = programOf(new SimulatedFlows(random, options))
+    while (!fits(this.program))
+    this.app = this.program.app
+    this.text = this.program.text
+  }
+
+  /** Returns the differences between the records of the topic `out` and the batch computation. */
+  compare(input: readonly Arrival[], results: readonly Row[]): string[] {
+    const [expected, found] = [this.comparable(this.program.model(input)), this.comparable(results)]
+    return [
+      ...without(expected, found).map((row) => `missing ${row}`),
+      ...without(found, expected).map((row) => `extra ${row}`),
+    ]
+  }
+
+  /** With `atLeastOnce`, results can repeat, and of the aggregates of a window only the last maximum is exact. */
+  private comparable(rows: readonly Row[]): string[] {
+    const { kind, text } = this.program
+    if (!this.mayRepeat) return rowsAsText(rows, kind)
+    const exact = rows.map(({ key, value }) => ({ key, value: value && { ...value, n: undefined, s: undefined } }))
+    return [...new Set(rowsAsText(exact, text.includes('window') ? 'last' : kind))]
+  }
+}
+
+/** Adds the steps that only real workers can run. */
+class SimulatedFlows extends Flows {
+  private readonly isRepartitioned: boolean
+  private readonly rates: GlobalTable<string, Value> | null = null
+
+  constructor(random: Random, { idleMs, lateMs, hasGlobalTables, isRepartitioned }: ProgramOptions) {
+    super(streams('model', { idle: idleMs }), random, { lateMs, steps: random.int(0, 3) })
+    this.isRepartitioned = isRepartitioned
+    if (hasGlobalTables) this.rates = this.app.globalTable(RATES, { value: json<Value>() })
+  }
+
+  override source(): Flow {
+    const flow = this.isRepartitioned ? this.repartitioned() : super.source()
+    if (this.rates === null) return flow
+    const add = ({ u, x }: Value, rate?: Value | null): Value => ({ u, x: x + (rate?.x ?? -100) })
+    return {
+      ...flow,
+      text: `${flow.text}.join(global)`,
+      stream: flow.stream.join(this.name(), this.rates, { key: ({ u }) => u, kind: 'left' }, add),
+      model: (input) => {
+        const rates = tableOf(input, RATES)
+        return flow.model(input).map((item) => ({ ...item, value: add(item.value, rates.get(item.value.u)?.value) }))
+      },
+    }
+  }
+
+  /** Half of these flows merge a repartition topic with an input that has more partitions. */
+  private repartitioned(): Flow {
+    const wide = super.source()
+    const narrow = this.random.chance(0.5) ? super.source() : null
+    const merged = narrow?.stream.repartition(this.name(), { partitions: 1 }).merge(wide.stream)
+    return {
+      text: `${narrow === null ? wide.text : `merge(${narrow.text}.repartition(1), ${wide.text})`}.repartition(2)`,
+      stream: (merged ?? wide.stream).repartition(this.name(), { partitions: 2 }),
+      model: (input) => [...wide.model(input), ...(narrow?.model(input) ?? [])],
+      isOrdered: false,
+    }
+  }
+}

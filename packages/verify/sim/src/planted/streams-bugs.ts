@@ -1,0 +1,60 @@
+import { bug, type PlantedBug, rare } from './bug.ts'
+
+const RUN = 'sdk/streams/src/run'
+const GLOBAL = `${RUN}/global-tables.ts`
+
+/** Restricts a bug to the plans of the scenario `streams` whose description has this text. */
+function shownBy(text: string, ...parameters: Parameters<typeof bug>): PlantedBug {
+  return rare(['streams', text], bug(...parameters))
+}
+
+/** Bugs in the runtime of stream processing. */
+export const STREAMS_BUGS: readonly PlantedBug[] = [
+  shownBy('outage', 'an outage of the brokers counts as idle time', [
+    `${RUN}/outage-watch.ts`,
+    'this.clock.now() - this.seenAt <= this.recoveryMs',
+    'false',
+  ]),
+  shownBy('"power-cut"', 'local state that has lost writes is trusted', [
+    `${RUN}/write-chain.ts`,
+    'first === 0 && entries.length <= 2',
+    'true',
+  ]),
+  shownBy('global tables', 'a global table is not loaded in timestamp order', [
+    `${RUN}/merged-partitions.ts`,
+    'isPlausible(timestamp, now) ? timestamp : -Infinity',
+    '0',
+  ]),
+  shownBy('grow-global-during-load', 'a global table that grew during its load is followed in fetch order', [
+    GLOBAL,
+    'const backlogs = await this.catchUp()',
+    `const isFirst = this.isLoaded && !this.restarting.signal.aborted && failures === 0
+    const backlogs = await (isFirst ? this.positions(this.deps.world.wallMs()) : this.catchUp())
+    if (isFirst) this.isLoaded = true`,
+  ]),
+  shownBy('cut-for-days', 'a global table continues after days without its topic', [
+    GLOBAL,
+    'isTooOld(comparedAt, this.deps.world.wallMs())',
+    'false',
+  ]),
+  shownBy('recreate-global', 'a global topic that was recreated with fewer partitions grows unnoticed', [
+    `${RUN}/worker.ts`,
+    'this.globals?.partitionCount(topic) ?? Infinity',
+    'Infinity',
+  ]),
+  shownBy('"theme":"standbys"', 'a standby whose client is closed skips the rest of its changelog', [
+    `${RUN}/restore.ts`,
+    'if (next < end) checkReached(consumer, topic, end)',
+    '',
+  ]),
+  shownBy('added partitions', 'a task awaits markers from a partition that does not exist', [
+    `${RUN}/task-loop.ts`,
+    'Object.fromEntries(progress.offsets.map(({ topic }) => [topic, writers[topic] ?? []]))',
+    'writers',
+  ]),
+  shownBy('restore', 'local state from before a restore of the cluster is kept', [
+    `${RUN}/task-state.ts`,
+    'predatesRestore(state.position, restores)',
+    'false',
+  ]),
+]

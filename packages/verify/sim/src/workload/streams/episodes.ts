@@ -1,0 +1,241 @@
+import type { Draw } from '@millrace/base'
+import type { Client } from '@millrace/client'
+import type { ClientProcess } from '../programs/client-process.ts'
+import { BUCKET_URL } from '../restores/site-operator.ts'
+import type { Judge } from './judge.ts'
+import { type Episode, PRICES, type StreamsPlan, type WorkerFault } from './plan.ts'
+import type { Site } from './site.ts'
+import type { WorkerMachine } from './worker-machine.ts'
+import { isStream, type Writer } from './writer.ts'
+
+/** The faults of the cluster. */
+export interface Brokers {
+  killOne(forMs: number): void
+  cutPower(forMs: number): void
+  /** Starts an empty cluster with a copy of the bucket, and moves the site to it. */
+  replace(): void
+}
+
+export interface EpisodeDeps {
+  readonly plan: StreamsPlan
+  readonly site: Site
+  readonly draw: Draw
+  readonly process: ClientProcess
+  readonly client: Client
+  readonly machines: readonly WorkerMachine[]
+  readonly writer: Writer
+  readonly judge: Judge
+  readonly brokers: Brokers
+}
+
+const TWO_DAYS_MS = 2 * 86_400_000
+const QUICK_COMPACTION = {
+  'min.compaction.lag.ms': '0',
+  'segment.ms': '1',
+  'min.cleanable.dirty.ratio': '0',
+  'delete.retention.ms': '0',
+}
+
+/** The things that happen to a running application. The next one can begin while it is still recovering. */
+export class Episodes {
+  private readonly deps: EpisodeDeps
+
+  constructor(deps: EpisodeDeps) {
+    this.deps = deps
+  }
+
+  async play(episode: Episode): Promise<void> {
+    const { site, draw, machines, brokers } = this.deps
+    const machine = draw.pick(machines)
+    site.trace('nemesis', `begins the episode ${episode}`)
+    switch (episode) {
+      case 'kill-broker':
+        return this.interrupt(machine, async () => brokers.killOne(draw.around(1_500)))
+      case 'power-cut-of-brokers':
+        return this.interrupt(machine, async () => brokers.cutPower(draw.around(1_500)))
+      case 'kill-during-restore':
+        return this.killDuringRestore(machine)
+      case 'outage':
+        return this.outage()
+      case 'restore':
+        return this.restore()
+      case 'grow-input':
+        return this.growInput()
+      case 'grow-global':
+        return this.growGlobal()
+      case 'grow-global-during-load':
+        return this.growGlobalDuringLoad(machine)
+      case 'recreate-global':
+        return this.recreateGlobal()
+      case 'cut-for-days':
+        return this.cutForDays(machine)
+      default:
+        return this.interrupt(machine, () => this.disturb(machine, episode))
+    }
+  }
+
+  /** Writes some rounds of records. */
+  async write(rounds: number): Promise<void> {
+    const { writer, process, draw } = this.deps
+    for (let round = 0; round < rounds; round++) {
+      await process.sleep(draw.around(500))
+      await writer.send(writer.drawRound())
+    }
+  }
+
+  /**
+   * Injects a fault while records are written. A random time would rarely hit the milliseconds of a commit or a
+   * restore, so the fault closely follows a round of records, or a write of a task or a standby to its disk.
+   */
+  private async interrupt(machine: WorkerMachine, fault: () => Promise<void>): Promise<void> {
+    const { draw, process, plan } = this.deps
+    await this.write(2)
+    const inject = async (): Promise<void> => {
+      if (plan.theme !== 'standbys' && draw.chance(50)) await process.sleep(draw.between(0, 25))
+      else {
+        const counts = (task: string): boolean =>
+          plan.theme !== 'standbys' || machine.worker?.tasks.every(({ id }) => id !== task) === true
+        await Promise.race([machine.afterWrites(draw.between(1, 3), counts), process.sleep(2_000)])
+        await process.sleep(draw.between(0, 1))
+      }
+      await fault()
+    }
+    await Promise.all([inject(), this.write(2)])
+  }
+
+  private async disturb(machine: WorkerMachine, fault: WorkerFault): Promise<void> {
+    const { site, draw, process, machines, judge, plan } = this.deps
+    const forMs = draw.chance(50) ? draw.between(0, 1_000) : plan.sessionTimeoutMs + draw.between(-500, 3_000)
+    site.trace('nemesis', `${fault} of ${machine.host} for ${forMs} ms`)
+    let end = (): void => machines.forEach((one) => one.start())
+    if (fault === 'pause') end = this.pause(machine)
+    else if (fault === 'cut') end = site.cut(machine.host)
+    else if (fault === 'kill') machine.kill()
+    else if (fault === 'wipe' || fault === 'power-cut') {
+      for (const one of machines) if (one.disk === machine.disk) one.kill()
+      const [from, percent] = [draw.between(0, 6), draw.pick([20, 50, 100])]
+      if (fault === 'wipe') machine.disk.wipe()
+      else machine.disk.powerCut((write) => write >= from && draw.chance(percent))
+    } else {
+      machine.close(fault === 'stop' ? 'worker' : 'client')
+      await judge.stopped([machine])
+    }
+    await process.sleep(forMs)
+    end()
+  }
+
+  private async killDuringRestore(machine: WorkerMachine): Promise<void> {
+    const { draw, process } = this.deps
+    await this.interrupt(machine, () => this.disturb(machine, 'wipe'))
+    await Promise.race([
+      machine.afterWrites(draw.between(1, 12), (database) => !database.startsWith('global')),
+      process.sleep(6_000),
+    ])
+    await process.sleep(0)
+    await this.disturb(machine, draw.pick(['kill', 'power-cut', 'close-client']))
+  }
+
+  private pause({ process }: WorkerMachine): () => void {
+    const { schedule } = this.deps.site.env
+    const { incarnation } = process as ClientProcess
+    schedule.pause(incarnation)
+    return () => schedule.resume(incarnation)
+  }
+
+  /** The brokers are down for longer than `idle`. Then one producer delivers its buffer well after the others. */
+  private async outage(): Promise<void> {
+    const { writer, brokers, draw, process, plan } = this.deps
+    await this.write(4)
+    await process.sleep(draw.between(0, 500))
+    brokers.cutPower(plan.idleMs + draw.between(-2_000, 4_000))
+    const buffered = Array.from({ length: 8 }, () => writer.drawRound()).flat()
+    const delayed = buffered.filter(({ topic, partition }) => isStream(topic) && partition === 1)
+    await writer.send(buffered.filter((record) => !delayed.includes(record)))
+    await process.sleep(plan.idleMs / 2)
+    await writer.send(delayed)
+  }
+
+  /** The workers keep running, with state and snapshots that are ahead of the restore point. */
+  private async restore(): Promise<void> {
+    const { client, writer, brokers, draw, process, judge } = this.deps
+    await judge.settle()
+    await this.write(2)
+    await process.sleep(draw.between(0, 20))
+    const { takenAt } = await client.admin.backUpCluster()
+    await this.write(3)
+    await process.sleep(draw.between(0, 20))
+    await writer.reconnect()
+    brokers.replace()
+    await judge.eventually('restore-ends', () =>
+      client.admin.restoreCluster(BUCKET_URL, { at: takenAt }).then(() => null),
+    )
+  }
+
+  /** A new partition holds back the watermark only once the workers have found it, so the other partitions wait. */
+  private async growInput(): Promise<void> {
+    const { writer, draw, judge } = this.deps
+    const topic = draw.pick(writer.topics.filter(isStream))
+    await writer.grow(topic)
+    const round = writer.drawRound()
+    const first = round.filter(
+      ({ topic: other, partition }) => other === 'versions' || (other === topic && partition > 1),
+    )
+    await writer.send(first)
+    await judge.settle()
+    await writer.send(round.filter((record) => !first.includes(record)))
+  }
+
+  /** Keys get a value in their old partition, and then one in their new partition. */
+  private async growGlobal(): Promise<void> {
+    const { writer } = this.deps
+    await writer.send(writer.drawPrices())
+    await writer.grow(PRICES)
+    await writer.send(writer.drawPrices())
+  }
+
+  private async growGlobalDuringLoad(machine: WorkerMachine): Promise<void> {
+    const { draw, process, judge } = this.deps
+    machine.kill()
+    machine.start()
+    await machine.afterWrites(draw.between(1, 4), (database) => database.startsWith('global'))
+    await process.sleep(0)
+    const resume = this.pause(machine)
+    await this.growGlobal()
+    resume()
+    await judge.settle()
+  }
+
+  /** No worker can start while the topic is missing. */
+  private async recreateGlobal(): Promise<void> {
+    const { writer, judge } = this.deps
+    await judge.settle()
+    await writer.recreate(PRICES, 1)
+    await writer.send(writer.drawPrices())
+    await judge.settle()
+    await this.growGlobal()
+    await judge.settle()
+  }
+
+  /** While a worker is cut off, a key is deleted, days pass, and compaction removes the tombstone. */
+  private async cutForDays(machine: WorkerMachine): Promise<void> {
+    const { writer, judge, site, client, process } = this.deps
+    await writer.send(writer.drawPrices())
+    await judge.settle()
+    const heal = site.cut(machine.host)
+    site.disconnect([machine.host])
+    await writer.send(writer.drawDeletion())
+    await process.sleep(1_000)
+    await client.admin.alterTopicConfigs(PRICES, QUICK_COMPACTION)
+    await judge.eventually('tombstones-go', async () => {
+      await writer.send(writer.drawPrices())
+      return (await judge.read([PRICES])).some(({ value }) => value === null) ? 'a tombstone is left' : null
+    })
+    await client.admin.alterTopicConfigs(PRICES, {
+      'min.cleanable.dirty.ratio': '1',
+      'delete.retention.ms': '86400000',
+    })
+    site.skippedMs += TWO_DAYS_MS
+    heal()
+    await judge.settle()
+  }
+}

@@ -1,0 +1,97 @@
+import type { Draw } from '@millrace/base'
+
+/** The compacted topic of a global table that changes, and that is only queried. */
+export const PRICES = 'prices'
+
+/** The faults of one worker. `close-client` closes its client without closing the worker first. */
+export const WORKER_FAULTS = ['kill', 'power-cut', 'wipe', 'stop', 'close-client', 'pause', 'cut'] as const
+const BROKER_FAULTS = ['kill-broker', 'power-cut-of-brokers'] as const
+const GLOBAL_CHANGES = ['grow-global', 'grow-global-during-load', 'recreate-global', 'cut-for-days'] as const
+
+export type WorkerFault = (typeof WORKER_FAULTS)[number]
+export type Episode =
+  | WorkerFault
+  | (typeof BROKER_FAULTS)[number]
+  | (typeof GLOBAL_CHANGES)[number]
+  | 'kill-during-restore'
+  | 'outage'
+  | 'grow-input'
+  | 'restore'
+
+/** A stream processing application, its workers, and what happens to them. */
+export interface StreamsPlan {
+  readonly seed: number
+  readonly theme: Theme
+  /** A regular expression that the text of the random program must match. */
+  readonly pattern: string
+  readonly guarantee: 'exactlyOnce' | 'atLeastOnce'
+  readonly idleMs: number
+  /** How far the event times of streams are out of order. */
+  readonly lateMs: number
+  readonly hasGlobalTables: boolean
+  readonly isRepartitioned: boolean
+  /** The number of each worker's disk. Workers with the same number share their state directory. */
+  readonly disks: readonly number[]
+  readonly standbys: number
+  readonly hasSnapshots: boolean
+  readonly sessionTimeoutMs: number
+  readonly errorsPer1000: number
+  readonly episodes: readonly Episode[]
+}
+
+type Theme = keyof typeof THEMES
+
+const THEMES = {
+  faults: () => ({}),
+  'foreign keys': () => ({ pattern: 'by key in value' }),
+  standbys: (draw: Draw) => ({
+    standbys: 1,
+    disks: [0, 1],
+    episodes: drawEpisodes(draw, ['close-client', 'close-client', 'power-cut', 'pause'], 4),
+  }),
+  'global tables': (draw: Draw) => ({
+    hasGlobalTables: true,
+    episodes: [draw.pick(GLOBAL_CHANGES), draw.pick(WORKER_FAULTS), draw.pick(GLOBAL_CHANGES)],
+  }),
+  'added partitions': (draw: Draw) => ({
+    isRepartitioned: true,
+    pattern: 'repartition',
+    episodes: drawEpisodes(draw, WORKER_FAULTS, 2).toSpliced(1, 0, 'grow-input'),
+  }),
+  // A partition whose task is down while it is idle can have late records, so only here do partitions become idle.
+  outage: (draw: Draw) => ({
+    idleMs: 6_000,
+    pattern: 'keyBy.*window',
+    sessionTimeoutMs: draw.pick([3_000, 30_000]),
+    episodes: ['outage' as const],
+  }),
+  restore: (draw: Draw) => ({ episodes: drawEpisodes(draw, WORKER_FAULTS, 2).toSpliced(1, 0, 'restore') }),
+}
+
+/** Consecutive seeds take the themes in turn. */
+export const THEME_NAMES = Object.keys(THEMES) as readonly Theme[]
+
+export function drawStreams(seed: number, draw: Draw): StreamsPlan {
+  const theme = THEME_NAMES[seed % THEME_NAMES.length] as Theme
+  return {
+    seed,
+    theme,
+    pattern: '',
+    guarantee: draw.chance(65) ? 'exactlyOnce' : 'atLeastOnce',
+    idleMs: 3_600_000,
+    lateMs: draw.pick([0, 20_000]),
+    hasGlobalTables: draw.chance(25),
+    isRepartitioned: false,
+    disks: draw.chance(75) ? [0, 1] : [0, 1, draw.between(1, 2)],
+    standbys: draw.between(0, 1),
+    hasSnapshots: draw.chance(50),
+    sessionTimeoutMs: 3_000,
+    episodes: drawEpisodes(draw, [...WORKER_FAULTS, ...BROKER_FAULTS, 'kill-during-restore'], 4),
+    errorsPer1000: draw.pick([0, 0, 10, 40]),
+    ...THEMES[theme](draw),
+  }
+}
+
+function drawEpisodes(draw: Draw, kinds: readonly Episode[], length: number): Episode[] {
+  return Array.from({ length }, () => draw.pick(kinds))
+}
