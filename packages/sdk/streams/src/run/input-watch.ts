@@ -1,5 +1,6 @@
 import { type Logger, MillraceError } from '@millrace/base'
-import type { Client, ClientTimer } from '@millrace/client'
+import type { Client } from '@millrace/client'
+import type { ClientTimer } from '@millrace/client/internal'
 import { OutageWatch, type OutageWatchDeps } from './outage-watch.ts'
 import { type RestoreCounts, restoreCounts, predatesRestore } from './restore-counts.ts'
 import { findTopics } from './topics.ts'

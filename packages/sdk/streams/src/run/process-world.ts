@@ -6,7 +6,7 @@ import { join } from 'node:path'
 // The timers are imported, so that the fake timers of a test do not stop the worker.
 import { setImmediate, setInterval, setTimeout } from 'node:timers'
 import { timerMs } from '@millrace/base'
-import type { ClientTimer } from '@millrace/client'
+import type { ClientTimer } from '@millrace/client/internal'
 import { ClassicLevel } from 'classic-level'
 import type { Database, World } from './world.ts'
 

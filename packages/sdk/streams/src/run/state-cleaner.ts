@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import type { ClientTimer } from '@millrace/client'
+import type { ClientTimer } from '@millrace/client/internal'
 import { SUFFIX_SEPARATOR, State, type StateDeps } from './state.ts'
 
 /** A worker that returns soon gets its tasks back, and reuses their state. */

@@ -1,4 +1,4 @@
-import type { ClientWorld } from '@millrace/client'
+import type { ClientWorld } from '@millrace/client/internal'
 
 /**
  * The environment of a worker: clocks, timers, random IDs and the local disk. Apart from its client and its snapshot

@@ -20,10 +20,10 @@ import {
 import { compress } from '@millrace/records'
 import { type Incarnation, type ProcessClock, SimClock, SimTimers } from '@millrace/sim-world'
 import type { SimEnv } from '../client.ts'
-import { ResponseErrors } from './response-errors.ts'
+import { type ResponseErrorOptions, ResponseErrors } from './response-errors.ts'
 import { SimSocket } from './sim-socket.ts'
 
-export interface ProcessDeps {
+export interface ProcessDeps extends ResponseErrorOptions {
   readonly env: SimEnv
   readonly bootstrap: readonly Address[]
   /** The wall clock at time 0 of the schedule. */
@@ -31,9 +31,6 @@ export interface ProcessDeps {
   readonly host: string
   /** Unique in the run. */
   readonly name: string
-  /** How many of 1,000 responses are replaced by errors now. */
-  readonly errorsPer1000: () => number
-  readonly trace: (text: string) => void
   /** Called for each connection that is opened. */
   readonly connecting: (to: string) => void
   /** Returns the network for the next connection. The default is that of `env`. */
@@ -151,9 +148,9 @@ export class ClientProcess implements ClientWorld {
   }
 
   connect(to: Address, _tls: null, handler: SocketHandler): ClientSocket {
-    const { errorsPer1000, trace, connecting } = this.deps
+    const { errorsPer1000, connecting } = this.deps
     connecting(formatAddress(to))
-    const errors = errorsPer1000() > 0 ? new ResponseErrors(this.errors, errorsPer1000, trace) : null
+    const errors = errorsPer1000() > 0 ? new ResponseErrors(this.errors, this.deps) : null
     const socket = new SimSocket(this.deps.streams?.() ?? this.streams, to, handler, {
       errors,
       ended: (one) => this.open.delete(one),

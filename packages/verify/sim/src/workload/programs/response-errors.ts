@@ -58,18 +58,24 @@ const ERRORS: Readonly<Partial<Record<string, readonly ErrorCode[]>>> = {
   InitProducerId: OF_COORDINATORS,
 }
 
+export interface ResponseErrorOptions {
+  /** How many of 1,000 responses are replaced by errors now. */
+  readonly errorsPer1000: () => number
+  /** Whether all of these errors are retriable. */
+  readonly hasOnlyRetriableErrors?: boolean
+  readonly trace: (text: string) => void
+}
+
 /** Stands between the real client and one connection to a broker, and replaces some responses by errors. */
 export class ResponseErrors {
   private readonly draw: Draw
-  private readonly per1000: () => number
-  private readonly trace: (text: string) => void
+  private readonly options: ResponseErrorOptions
   private readonly expected: Expected[] = []
   private rest: Buffer = Buffer.alloc(0)
 
-  constructor(draw: Draw, per1000: () => number, trace: (text: string) => void) {
+  constructor(draw: Draw, options: ResponseErrorOptions) {
     this.draw = draw
-    this.per1000 = per1000
-    this.trace = trace
+    this.options = options
   }
 
   /** The client sends a request. */
@@ -77,8 +83,9 @@ export class ResponseErrors {
     const { header, value } = decodeRequest(Buffer.concat(parts).subarray(4))
     const { api, apiVersion: version, correlationId: id } = header
     if (api.key === ProduceApi.key && (value as ProduceRequest).acks === 0) return
-    const codes = ERRORS[api.name]
-    const isReplaced = codes !== undefined && this.draw.between(1, 1_000) <= this.per1000()
+    const { errorsPer1000, hasOnlyRetriableErrors = false } = this.options
+    const codes = ERRORS[api.name]?.filter((code) => !hasOnlyRetriableErrors || code !== UNKNOWN_SERVER_ERROR)
+    const isReplaced = codes !== undefined && this.draw.between(1, 1_000) <= errorsPer1000()
     this.expected.push({ api, version, id, code: isReplaced ? this.draw.pick(codes) : null })
   }
 
@@ -96,7 +103,7 @@ export class ResponseErrors {
 
   private replaced({ api, version, id }: Expected, code: ErrorCode, frame: Buffer): Uint8Array {
     const { value } = decodeResponse(api, version, Buffer.from(frame.subarray(4)))
-    this.trace(`gets error ${code} for ${api.name}`)
+    this.options.trace(`gets error ${code} for ${api.name}`)
     const isWhole = this.draw.chance(50)
     try {
       return Buffer.concat(encodeResponse(api, version, id, withCode(value, code, isWhole)))

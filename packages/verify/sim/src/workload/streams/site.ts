@@ -35,6 +35,7 @@ export class Site {
       host,
       name,
       errorsPer1000,
+      hasOnlyRetriableErrors: true,
       trace: (text) => this.trace(name, text),
       connecting: () => undefined,
       streams: (): ByteStreams => this.network.streams(host, process.incarnation),
