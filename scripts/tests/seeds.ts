@@ -20,6 +20,7 @@ const RUNS: readonly (Omit<ManyOptions, 'seconds'> & { readonly first: number })
   { scenario: 'tiered', first: 1, count: 20 },
   { scenario: 'restores', first: 1, count: 12 },
   { scenario: 'disks', first: 1, count: 17 },
+  { scenario: 'busy-disks', first: 1, count: 10 },
   { scenario: 'clocks', first: 1, count: 12 },
   { scenario: 'operators', first: 1, count: 12 },
   { scenario: 'streams', first: 1, count: 21 },
