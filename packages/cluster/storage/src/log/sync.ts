@@ -6,6 +6,11 @@ import type { Segment } from '../segment/segment.ts'
 import { AppendSync } from './append-sync.ts'
 import type { LogState } from './log-state.ts'
 
+interface PendingRound {
+  /** It is set while the round syncs this segment and nothing else. */
+  readonly onlySegment: Segment | undefined
+}
+
 /**
  * Syncs the files and the directory of one log. A round covers everything that was written before it, or only the segments that get no more
  * appends. Its result is valid only if the log was not truncated meanwhile.
@@ -18,7 +23,7 @@ export class LogSync implements SyncTarget {
   /** Increases when files are replaced. The result of a round that began before that is ignored. */
   private fileGeneration = 0
   /** Rounds that have not succeeded. After a failed one it stays unknown what is on disk. */
-  private pendingRounds = 0
+  private pendingRounds: readonly PendingRound[] = []
   private waiting: Done<void>[] = []
 
   constructor(log: LogState) {
@@ -29,13 +34,15 @@ export class LogSync implements SyncTarget {
 
   /** Whether all files are on disk as they are now, with their names. */
   get isFullySynced(): boolean {
-    return this.isSyncedExceptTail && this.log.store.dirty.size === 0 && this.log.truncation.unsynced !== 'restart'
+    const { store, truncation } = this.log
+    return store.dirty.size + this.pendingRounds.length === 0 && !store.isDirDirty && truncation.unsynced !== 'restart'
   }
 
   /** Whether all files and their names are on disk, except for the end of the last segment. */
   get isSyncedExceptTail(): boolean {
     const { dirty, active, isDirDirty } = this.log.store
-    return dirty.size === (dirty.has(active) ? 1 : 0) && !isDirDirty && this.pendingRounds === 0
+    if (isDirDirty || dirty.size > (dirty.has(active) ? 1 : 0)) return false
+    return this.pendingRounds.every(({ onlySegment }) => onlySegment === active)
   }
 
   /** Syncs a segment in the background once it gets no more appends. */
@@ -152,11 +159,13 @@ export class LogSync implements SyncTarget {
     ]
     if (dir) steps.push(log.deps.retryOnExhaustion((done) => (log.closed ? done(null) : disk.syncDir(log.dir, done))))
     if (last !== null) steps.push(log.deps.retryOnExhaustion(last))
-    this.pendingRounds++
+    const round = { onlySegment: segments.length === 1 && !dir && last === null ? segments[0] : undefined }
+    this.pendingRounds = [...this.pendingRounds, round]
     return {
       run: (done) =>
         inOrder(steps, (error) => {
-          if (error === null) this.pendingRounds--
+          if (error === null) this.pendingRounds = this.pendingRounds.filter((other) => other !== round)
+          else round.onlySegment = undefined
           for (const segment of segments) segment.endSync()
           log.deps.files.synced(segments)
           // Ignore errors if the log was closed meanwhile: its directory may be renamed or removed.

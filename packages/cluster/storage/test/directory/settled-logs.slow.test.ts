@@ -65,6 +65,8 @@ const fileOf = (partition: number, name: string): string => `/data/topic-${parti
 
 describe('after a crash, logs that had not changed since a checkpoint of the journal', () => {
   it('are neither read nor synced, however many there are', () => {
+    // The scheduler must not cut the reads that are counted.
+    using _ = overrideLimits({ ioWindowBytes: 8 << 20 })
     const few = restart(withLogs(3))
     const many = restart(withLogs(40))
     expect(many.found).toMatchObject({ clean: false, damaged: [], torn: [] })

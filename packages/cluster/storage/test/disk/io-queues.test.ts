@@ -115,6 +115,18 @@ describe('the I/O queues', () => {
     expect(disk.measure().part('compaction')).toBeGreaterThan(0.5)
   })
 
+  it('keep a larger window while no small append waits for the commits', () => {
+    const windowBytes = (isUrgent: boolean): number => {
+      const disk = new ModelDisk(1)
+      disk.queues.expectCommit(isUrgent)
+      for (let jobs = 0; jobs < 4; jobs++) disk.work('append', 4 * MIB)
+      disk.measure()
+      return disk.queues.window.bytes
+    }
+    expect(windowBytes(false)).toBeGreaterThan(2 * windowBytes(true))
+    expect(windowBytes(false)).toBeLessThan(8 * MIB)
+  })
+
   it('stop cutting the calls of a fast disk', () => {
     const disk = new ModelDisk(1)
     disk.speed = { bytesPerUs: 3000, latencyUs: 100 }

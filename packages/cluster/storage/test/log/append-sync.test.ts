@@ -187,7 +187,7 @@ describe('the sync of a large append', () => {
   })
 
   it('never runs together with another sync of its file', () => {
-    const { world, log, append } = settled()
+    const { world, log, append, journal } = settled()
     world.disk.hangs = (operation, path) => operation === 'sync' && path === FILE
     append(LARGE)
     world.run(70 * SECOND)
@@ -196,7 +196,13 @@ describe('the sync of a large append', () => {
     append(SMALL)
     world.disk.hangs = (operation, path) => operation === 'sync' && path === FILE
     world.run(70 * SECOND)
-    expect([append(LARGE), log.durableEnd, world.disk.hanging.length]).toEqual([false, 3, 1])
+    expect([append(LARGE), log.durableEnd, world.disk.hanging.length]).toEqual([false, 2, 1])
+    // It follows the checkpoint's sync, and so is still written only once.
+    const { skippedBytes } = journal
+    world.disk.hangs = () => false
+    world.disk.resume()
+    world.run(A_MOMENT_US)
+    expect([log.durableEnd, journal.skippedBytes > skippedBytes]).toEqual([3, true])
   })
 
   it('takes the directory offline if it fails', () => {

@@ -1,4 +1,4 @@
-import { Draw } from '@millrace/base'
+import { Draw, overrideLimits } from '@millrace/base'
 import { describe, expect, inject, it } from 'vitest'
 import type { LogSlice, PartitionLog } from '../../src/index.ts'
 import { batchAt, createLog, offsetsOf, openDirectory, readLog, SMALL } from '../log-fixture.ts'
@@ -76,6 +76,8 @@ describe('a reader of new records in a segment whose older index entries are not
     const fill = (log: PartitionLog, end: number): void => {
       while (log.endOffset < end) log.append([batchAt({ at: log.endOffset, bytes: 100_000 })], 0)
     }
+    // The scheduler must not cut the reads that are counted.
+    using _ = overrideLimits({ ioWindowBytes: 8 << 20 })
     const first = openDirectory(new SimWorld(1), { tailCacheBytes: 0 })
     fill(createLog(first, config).log, 50)
     first.world.awaitCall<void>((done) => first.directory.close(done))
