@@ -186,9 +186,7 @@ describe.runIf(releases.includes(LAST_RELEASE))('the last release', () => {
       expect(await refusalOf(3, released)).toContain('supports only level 8: upgrade it to Millrace 0.2 or later')
       await roll([3], MILLRACE)
       await expectNothingLost()
-      expect(await client.admin.partitionOffsets([{ topic: 'trimmed', partition: 0 }], 'earliest')).toMatchObject([
-        { offset: 4 },
-      ])
+      expect(await client.admin.partitionOffsets([{ topic: 'trimmed', partition: 0 }], 'earliest')).toEqual([4])
     },
   )
 
