@@ -16,6 +16,8 @@ import { sleep } from './world.ts'
 
 /** How often the tables are compared with their topics. Only a comparison shows that they are complete. */
 const COMPARE_MS = 600_000
+/** With this suffix, the stored offsets also have the end of each partition at the last comparison. */
+const COMPARED = ' compared'
 
 interface GlobalTablesDeps extends Omit<TaskDeps, 'global'> {
   /** Resolves when no task processes records. They continue when the tables are `loaded`. */
@@ -137,9 +139,13 @@ export class GlobalTables {
     const startedAt = this.deps.world.wallMs()
     const backlogs = await this.positions(startedAt)
     await this.apply(readMerged(this.deps, backlogs, signal), startedAt)
-    // A partition can end with transaction markers, which the table does not lack.
-    const ends = backlogs.map(({ assignment, end }) => [partitionName(assignment), end] as const)
-    const offsets = Object.fromEntries(ends.filter(([name, end]) => end > (this.state.position.offsets[name] ?? end)))
+    const offsets = { ...this.state.position.offsets }
+    for (const { assignment, end } of backlogs) {
+      const name = partitionName(assignment)
+      offsets[name + COMPARED] = end
+      // A partition can end with transaction markers, which the table does not lack.
+      if (end > (offsets[name] ?? end)) offsets[name] = end
+    }
     if (!signal.aborted) await this.state.write([], { offsets, completeAt: startedAt })
     if (!signal.aborted) this.isLoaded = true
     this.events.emit('loaded')
@@ -183,12 +189,12 @@ export class GlobalTables {
     const found: Backlog[] = []
     for (const described of await client.admin.describeTopics(topics, { signal })) {
       const { name: topic, topicId, partitions } = described
-      if (this.counts.get(topic) !== partitions.length) this.isLoaded = false
       this.counts.set(topic, partitions.length)
       const restores = restoreCounts([described])
       const topicPartitions = partitions.map((_, partition) => ({ topic, partition }))
       const earliest = await client.admin.partitionOffsets(topicPartitions, 'earliest', { signal })
       const ends = await client.admin.partitionOffsets(topicPartitions, 'last-stable', { signal })
+      await this.rewindIfGrown(topicPartitions.map(partitionName))
       const { offsets, changelogs, topicIds, completeAt } = state.position
       const isUsable = topicPartitions.every((topicPartition, at) => {
         const [offset, end] = [offsets[partitionName(topicPartition)], ends[at] ?? Infinity]
@@ -214,6 +220,22 @@ export class GlobalTables {
       }
     }
     return found
+  }
+
+  /**
+   * Added partitions also move keys between the old ones, and `tail` may have applied the two values of such a key in
+   * the wrong order. So the records since the last comparison are read again.
+   */
+  private async rewindIfGrown(partitions: readonly string[]): Promise<void> {
+    const { offsets } = this.state.position
+    const compared = partitions.flatMap((name) => {
+      const offset = offsets[name + COMPARED]
+      return offset === undefined ? [] : [[name, offset] as const]
+    })
+    if (compared.length === partitions.length) return
+    this.isLoaded = false
+    await this.deps.pauseTasks()
+    if (compared.length > 0) await this.state.write([], { offsets: Object.fromEntries(compared) })
   }
 
   /** The records belong to one topic. */

@@ -30,7 +30,13 @@ export const STREAMS_BUGS: readonly PlantedBug[] = [
     'const backlogs = await this.catchUp()',
     `const isFirst = this.isLoaded && !this.restarting.signal.aborted && failures === 0
     const backlogs = await (isFirst ? this.positions(this.deps.world.wallMs()) : this.catchUp())
-    if (isFirst) this.isLoaded = true`,
+    if (isFirst) this.isLoaded = true
+    this.events.emit('loaded')`,
+  ]),
+  shownBy('grow-global"', 'a global table keeps the values that it applied while keys were moving', [
+    GLOBAL,
+    'compared.length > 0',
+    'false',
   ]),
   shownBy('cut-for-days', 'a global table continues after days without its topic', [
     GLOBAL,
@@ -52,7 +58,7 @@ export const STREAMS_BUGS: readonly PlantedBug[] = [
     'Object.fromEntries(progress.offsets.map(({ topic }) => [topic, writers[topic] ?? []]))',
     'writers',
   ]),
-  shownBy('restore', 'local state from before a restore of the cluster is kept', [
+  shownBy('"restore"', 'local state from before a restore of the cluster is kept', [
     `${RUN}/task-state.ts`,
     'predatesRestore(state.position, restores)',
     'false',

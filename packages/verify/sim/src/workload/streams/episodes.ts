@@ -58,11 +58,11 @@ export class Episodes {
       case 'outage':
         return this.outage()
       case 'restore':
-        return this.restore()
+        return this.restore(draw.chance(50) ? machine : null)
       case 'grow-input':
         return this.growInput()
       case 'grow-global':
-        return this.growGlobal()
+        return this.growGlobalWhileFollowed(machine)
       case 'grow-global-during-load':
         return this.growGlobalDuringLoad(machine)
       case 'recreate-global':
@@ -155,8 +155,11 @@ export class Episodes {
     await writer.send(delayed)
   }
 
-  /** The workers keep running, with state and snapshots that are ahead of the restore point. */
-  private async restore(): Promise<void> {
+  /**
+   * The workers keep running, with state and snapshots that are ahead of the restore point. One may be absent until the
+   * changelogs have passed the offsets of its state again.
+   */
+  private async restore(absent: WorkerMachine | null): Promise<void> {
     const { client, writer, brokers, draw, process, judge } = this.deps
     await judge.settle()
     await this.write(2)
@@ -165,10 +168,13 @@ export class Episodes {
     await this.write(3)
     await process.sleep(draw.between(0, 20))
     await writer.reconnect()
+    absent?.kill()
     brokers.replace()
     await judge.eventually('restore-ends', () =>
       client.admin.restoreCluster(BUCKET_URL, { at: takenAt }).then(() => null),
     )
+    if (absent !== null) await this.write(12)
+    absent?.start()
   }
 
   /** A new partition holds back the watermark only once the workers have found it, so the other partitions wait. */
@@ -191,6 +197,17 @@ export class Episodes {
     await writer.send(writer.drawPrices())
     await writer.grow(PRICES)
     await writer.send(writer.drawPrices())
+  }
+
+  /** The worker is paused, so that it fetches the old and the new values together. */
+  private async growGlobalWhileFollowed(machine: WorkerMachine): Promise<void> {
+    const { writer, judge } = this.deps
+    await judge.settle()
+    const resume = this.pause(machine)
+    await writer.send(writer.drawPrices())
+    await this.growGlobal()
+    resume()
+    await judge.settle()
   }
 
   private async growGlobalDuringLoad(machine: WorkerMachine): Promise<void> {
