@@ -24,17 +24,33 @@ class Site extends PointSite {
   }
 }
 
+/** Returns a site with the recorded bucket of a release. `record-bucket.ts` records one. */
+function releasedSite(release: string): PointSite {
+  const site = new PointSite()
+  const objects = JSON.parse(readFileSync(new URL(`bucket-${release}.json`, import.meta.url), 'utf8')) as Record<
+    string,
+    string
+  >
+  for (const [key, content] of Object.entries(objects)) {
+    mkdirSync(dirname(join(site.directory, key)), { recursive: true })
+    writeFileSync(join(site.directory, key), content, 'base64')
+  }
+  return site
+}
+
+it('restores the last point of a bucket that release a2b24852 wrote', async () => {
+  const site = releasedSite('a2b24852')
+  const next = await site.cluster()
+  expect(await site.report(next)).toMatchObject({ pointAt: expect.any(Number) as number, damage: [] })
+  expect(await valuesOf(next, 'orders')).toEqual(['a', 'b'])
+  expect(await valuesOf(next, 'plain')).toEqual(['first', 'committed'])
+  expect(await next.client.admin.groups.offsets('readers')).toMatchObject([{ offset: 1 }])
+  expect(await next.client.admin.scram.list()).toMatchObject([{ user: 'ann' }])
+})
+
 describe('millrace restore from a snapshot', { timeout: 120_000 }, () => {
   it('restores a bucket that release 3bae461c wrote, with its tiered audit log', async () => {
-    const site = new PointSite()
-    const objects = JSON.parse(readFileSync(new URL('bucket-3bae461c.json', import.meta.url), 'utf8')) as Record<
-      string,
-      string
-    >
-    for (const [key, content] of Object.entries(objects)) {
-      mkdirSync(dirname(join(site.directory, key)), { recursive: true })
-      writeFileSync(join(site.directory, key), content, 'base64')
-    }
+    const site = releasedSite('3bae461c')
     const next = await site.cluster({ properties: { 'changes.topic.enable': 'true' } })
     const { admin } = next.client
     await admin.quotas.alter([{ entity: { user: 'ann' }, quotas: { producer_byte_rate: 1000 } }])

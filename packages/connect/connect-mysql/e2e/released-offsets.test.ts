@@ -22,7 +22,7 @@ const RELEASES = [
     transaction: { transaction_rows: 1 },
   },
   {
-    release: '3bae461c',
+    release: '3bae461c and a2b24852',
     table: { charset: 'utf8mb4', hasPrimaryKey: true },
     column: { charset: 'utf8mb4' },
     transaction: { transaction_rows: 1 },

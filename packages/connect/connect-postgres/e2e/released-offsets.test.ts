@@ -27,7 +27,7 @@ const RELEASES: Readonly<Record<string, Release>> = {
     return {}
   },
   '3521d7e3': async (sql, slot) => ({ table_keys: `{"${await createOwnPublications(sql, slot)}":["id"]}` }),
-  '3bae461c': async (sql, slot) => {
+  '3bae461c and a2b24852': async (sql, slot) => {
     const id = await createOwnPublications(sql, slot)
     return { table_keys: `{"${id}":["id"]}`, table_ids: `{"public.items":[${id}]}` }
   },

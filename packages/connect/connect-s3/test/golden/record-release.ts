@@ -61,6 +61,7 @@ for (const converter of ['JsonConverter', 'AvroConverter', 'ProtobufConverter', 
     'value.converter': converter,
     'value.converter.schema.registry.url': registry.url,
     'value.converter.optional.for.nullables': 'true',
+    'value.converter.zero.for.null.elements': 'true',
   }
   const bytes = await converterOf('value', settings, {}).converter!.encode('orders', SAMPLE[0]!)
   const response = await fetch(`${registry.url}/schemas/ids/1`)
