@@ -19,7 +19,7 @@ jobs:
       level: run
       jobs: '["test", "lint", "seeds", "releases", "packages", "parts", "containers"]'
 
-  # The checkout always runs on Node 24, so the other versions are tested with the packed libraries.
+  # The sources need Node 24 or later, so the supported versions are tested with the packed libraries.
   smoke:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 20

@@ -1,0 +1,31 @@
+version: 2
+updates:
+  - package-ecosystem: npm
+    directory: /
+    schedule:
+      interval: weekly
+    # A compromised version is usually withdrawn within days. Security updates do not wait.
+    cooldown:
+      default-days: 7
+    groups:
+      compatible:
+        update-types: [minor, patch]
+    ignore:
+      - dependency-name: millrace
+      - dependency-name: '@millrace/*'
+      # The types stay at the version of Node that runs the sources.
+      - dependency-name: '@types/node'
+        update-types: ['version-update:semver-major']
+  - package-ecosystem: github-actions
+    directory: /
+    schedule:
+      interval: weekly
+    cooldown:
+      default-days: 7
+    groups:
+      actions:
+        patterns: ['*']
+  - package-ecosystem: docker
+    directory: /deploy
+    schedule:
+      interval: monthly

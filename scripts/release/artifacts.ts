@@ -1,0 +1,87 @@
+// Each function writes one kind of the files of a release.
+import { execFile } from 'node:child_process'
+import { cpSync, createReadStream, createWriteStream, readFileSync, writeFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import { pipeline } from 'node:stream/promises'
+import { promisify } from 'node:util'
+import { createGzip } from 'node:zlib'
+import { parseDocument } from 'yaml'
+import { readManifest, ROOT, workspacePackages } from '../workspace.ts'
+
+export interface Release {
+  readonly version: string
+  readonly commit: string
+  /** The name of the image, without a tag. */
+  readonly image: string
+  /** The directory for the files of the release. */
+  readonly target: string
+  /** A directory that is removed at the end. */
+  readonly scratch: string
+}
+
+/** The Dockerfiles, by what their images add to the name of the standard one. */
+const IMAGES = { '': 'deploy/Dockerfile', '-connect': 'deploy/connect.Dockerfile' }
+/** The console's script contains this package, which pnpm leaves out of the SBOM as a development dependency. */
+const BROWSER_LIBRARY = 'idiomorph'
+const TIMEOUT_MS = 3_600_000
+
+/** Runs a program in the root of the checkout, and returns its output. */
+export async function run(program: string, ...args: readonly string[]): Promise<string> {
+  const options = { cwd: ROOT, maxBuffer: 1 << 28, timeout: TIMEOUT_MS }
+  return (await promisify(execFile)(program, args, options)).stdout.trim()
+}
+
+export async function writeTarballs({ target }: Release): Promise<void> {
+  await run(process.execPath, 'scripts/pack.ts', target)
+}
+
+/** The images also stay in the engine. */
+export async function writeImages({ version, commit, image, target, scratch }: Release): Promise<void> {
+  const { GITHUB_SERVER_URL: server, GITHUB_REPOSITORY: repository } = process.env
+  const facts = { version, revision: commit, ...(server && repository && { source: `${server}/${repository}` }) }
+  const labels = Object.entries(facts).map(([name, value]) => `--label=org.opencontainers.image.${name}=${value}`)
+  for (const [suffix, file] of Object.entries(IMAGES)) {
+    const tag = `${image}${suffix}:${version}`
+    await run('docker', 'build', '--file', file, '--tag', tag, '--build-arg', `SOURCE_COMMIT=${commit}`, ...labels, '.')
+    const saved = join(scratch, `image-millrace${suffix}-${version}.tar`)
+    await run('docker', 'save', '--output', saved, tag)
+    await pipeline(createReadStream(saved), createGzip(), createWriteStream(join(target, `${basename(saved)}.gz`)))
+  }
+}
+
+/** The chart gets the image of this release as its default. */
+export async function writeChart({ version, image, target, scratch }: Release): Promise<void> {
+  const chart = join(scratch, 'chart')
+  cpSync(join(ROOT, 'deploy/helm'), chart, { recursive: true })
+  const values = parseDocument(readFileSync(join(chart, 'values.yaml'), 'utf8'))
+  values.setIn(['image', 'repository'], image)
+  writeFileSync(join(chart, 'values.yaml'), values.toString())
+  await run('helm', 'package', chart, '--destination', scratch)
+  // Helm gives its archive the same name as npm does.
+  cpSync(join(scratch, `millrace-${version}.tgz`), join(target, `chart-millrace-${version}.tgz`))
+}
+
+/** The SBOM has the libraries that any published package contains or depends on, in the versions of the lockfile. */
+export async function writeSbom({ version, target, scratch }: Release): Promise<void> {
+  const published = [...workspacePackages(ROOT).values()].filter(({ manifest }) => manifest.private !== true)
+  const names = ['millrace', '@millrace/cli', ...published.map(({ manifest }) => manifest.name)]
+  const file = join(scratch, 'sbom.json')
+  const options = ['--sbom-format', 'cyclonedx', '--sbom-spec-version', '1.6', '--prod', '--out', file]
+  await run(
+    process.execPath,
+    'scripts/run.mjs',
+    'pnpm',
+    'sbom',
+    ...options,
+    ...names.map((name) => `--filter-prod=${name}...`),
+  )
+  const sbom = JSON.parse(readFileSync(file, 'utf8')) as { components: object[] }
+  sbom.components.push(describeLibrary(BROWSER_LIBRARY))
+  writeFileSync(join(target, `sbom-millrace-${version}.cdx.json`), `${JSON.stringify(sbom, null, 2)}\n`)
+}
+
+function describeLibrary(name: string): object {
+  const { version, license } = readManifest(join(ROOT, 'node_modules', name))
+  const purl = `pkg:npm/${name}@${version}`
+  return { type: 'library', name, version, purl, 'bom-ref': purl, licenses: [{ expression: license }] }
+}
