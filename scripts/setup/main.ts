@@ -11,6 +11,7 @@ const PARTS: Readonly<Record<string, string>> = {
   monitoring: 'Helm and Prometheus, which check the files in deploy/',
   kafka: 'the jars of Apache Kafka, with Maven',
   wine: 'Wine, with apt, and Node for Windows',
+  'npm-registry': 'Verdaccio and Yarn, with npm',
   docker: 'a Docker engine with Compose, and the base image',
   servers: 'PostgreSQL, MySQL, MariaDB, S3 and OpenSearch',
 }
@@ -18,7 +19,7 @@ const PARTS: Readonly<Record<string, string>> = {
 const USAGE = `npm run setup -- [PART...]     installs what some tests need; without a PART all of it
 
 ${Object.entries(PARTS)
-  .map(([name, what]) => `  ${name.padEnd(12)}${what}\n`)
+  .map(([name, what]) => `  ${name.padEnd(14)}${what}\n`)
   .join('')}
 Programs and the Docker engine are installed on the machine, and need root. All else goes into ~/.cache/millrace-tests.
 Exit code ${UNAVAILABLE}: nothing has failed, but a part cannot be installed on this machine.`

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { HAS_SERVERS } from '../../packages/verify/test-servers/src/index.ts'
 import { HAS_WINE } from '../../test-e2e/src/compat/windows/wine.ts'
+import { HAS_NPM_REGISTRY } from '../../test-e2e/src/harness/npm-registry.ts'
 
 interface Requirement {
   readonly name: string
@@ -43,7 +44,7 @@ const REQUIREMENTS: readonly Requirement[] = [
   },
   {
     name: 'Helm and Prometheus',
-    suites: ['slow'],
+    suites: ['slow', 'processes'],
     isMet: () => onPath('helm', 'prometheus', 'promtool'),
     fix: 'npm run setup -- monitoring',
   },
@@ -52,6 +53,12 @@ const REQUIREMENTS: readonly Requirement[] = [
     suites: ['slow', 'processes', 'connectors'],
     isMet: () => onPath('java') && Boolean(process.env['KAFKA_LIBS']),
     fix: 'npm run setup -- kafka',
+  },
+  {
+    name: 'Verdaccio and Yarn',
+    suites: ['processes'],
+    isMet: () => HAS_NPM_REGISTRY,
+    fix: 'npm run setup -- npm-registry',
   },
   { name: 'Wine', suites: ['processes'], isMet: () => HAS_WINE, fix: 'npm run setup -- wine' },
   {
