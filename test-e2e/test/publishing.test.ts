@@ -167,6 +167,7 @@ describe.skipIf(!HAS_NPM_REGISTRY)('A release', { timeout: TIMEOUT_MS }, () => {
     beforeAll(async () => {
       project = createProject(name, `{ "dependencies": { ${readBlock('develop/from-kafkajs.md', '"kafkajs"')} } }`)
       writeFileSync(join(project, 'pnpm-workspace.yaml'), readBlock('start/quickstart.md', 'allowBuilds'))
+      writeFileSync(join(project, '.yarnrc.yml'), readBlock('start/quickstart.md', 'nodeLinker'))
       await run(project, [...add, 'millrace', '@millrace/client'])
       dev = start(project, [...exec, 'millrace', 'dev', '--port', '0', '--data', 'data', '--json'])
       const line = await dev.nextLine()
