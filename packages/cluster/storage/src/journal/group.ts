@@ -1,7 +1,14 @@
 import { type Done, LIMITS } from '@millrace/base'
 import type { Generation } from '../types.ts'
 import type { Slab } from '../segment/tail-cache.ts'
-import { encodeGroupHeader, type GroupHeader, headerBytes, type JournalEntry, paddedBytes } from './format.ts'
+import {
+  encodeGroupHeader,
+  type GroupHeader,
+  headerBytes,
+  type JournalEntry,
+  type JournalOp,
+  paddedBytes,
+} from './format.ts'
 
 /** The parts of a log that the journal uses. */
 export interface JournaledLog {
@@ -64,6 +71,15 @@ export function groupCount(
   while (count < extended && waiting[count - 1]?.entry.isIncomplete === true) count++
   return count
 }
+
+/** A change of a log other than an append. */
+export type LogChange =
+  | { readonly op: 'trim'; readonly from: number }
+  | {
+      readonly op: Exclude<JournalOp, 'append' | 'make' | 'trim'>
+      readonly from: number
+      readonly removedEpoch: number
+    }
 
 /** The producers of such appends need a low latency, and those of large ones need bandwidth. */
 export function isSmallAppend({ bytes }: PendingEntry): boolean {

@@ -17,7 +17,7 @@ import type { Chunk, TailCache } from '../segment/tail-cache.ts'
 import { JournalBacklog, retainedBy } from './backlog.ts'
 import { JournalCheckpoints, type JournalCheckpointsOptions } from './checkpoints.ts'
 import { JournalFiles } from './files.ts'
-import { headerBytes, type JournalOp, JOURNAL_ID_BYTES, journalKey } from './format.ts'
+import { headerBytes, JOURNAL_ID_BYTES, journalKey } from './format.ts'
 import {
   COMPLETING_ENTRIES,
   encodeGroup,
@@ -25,6 +25,7 @@ import {
   isSmallAppend,
   NO_PAYLOAD,
   type JournaledLog,
+  type LogChange,
   type PendingEntry,
 } from './group.ts'
 import { JournalQueue } from './queue.ts'
@@ -49,15 +50,6 @@ export interface JournalOptions {
   /** Syncs all segments and writes the checkpoints, so that groups with numbers below `covered` are not needed. */
   readonly checkpoint: JournalCheckpointsOptions['run']
 }
-
-/** A change of a log other than an append. */
-export type LogChange =
-  | { readonly op: 'trim'; readonly from: number }
-  | {
-      readonly op: Exclude<JournalOp, 'append' | 'make' | 'trim'>
-      readonly from: number
-      readonly removedEpoch: number
-    }
 
 /** Pads groups, and extends files. */
 const ZEROS = new Uint8Array(1024 * 1024)
