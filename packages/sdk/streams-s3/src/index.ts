@@ -13,7 +13,13 @@ export interface S3Options {
 
 const DELETE_CONCURRENCY = 8
 
-/** Stores the state snapshots of a streams application in S3, or in an S3-compatible service. */
+/**
+ * Stores the state snapshots of a streams application in S3, or in an S3-compatible service.
+ *
+ * @example
+ * const to = s3({ bucket: 'state', client: { region: 'eu-central-1' } })
+ * await app.run({ bootstrap: ['127.0.0.1:9092'], stateDir: 'state', snapshots: { to } })
+ */
 export function s3({ bucket, prefix = '', client = {} }: S3Options): SnapshotStorage {
   const objects = new S3Bucket(createClient(client), bucket, prefix)
   return {

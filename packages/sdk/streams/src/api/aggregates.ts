@@ -7,13 +7,15 @@ import { MillraceError } from '@millrace/base'
 export interface Aggregate<V, R, S = unknown> {
   /** Identifies the kind of state, such as `sum`, so that a different aggregate does not reuse it. */
   readonly kind?: string
+  /** Returns the state of a key or window that has no values yet. */
   start(): S
+  /** Returns the state after one more value. */
   add(state: S, value: V): S
   /** Merges two states. Required by session and sliding windows. */
   merge?(a: S, b: S): S
   /** Subtracts a value that was added. Required by tables, because their values change. */
   remove?(state: S, value: V): S
-  /** Default: the state. */
+  /** Computes the emitted result from the state. Default: the state itself. */
   result?(state: S): R
 }
 
@@ -25,7 +27,7 @@ export function count<V>(): Reversible<V, number, number> {
   return { kind: 'count', start: () => 0, add: (n) => n + 1, remove: (n) => n - 1, merge: (a, b) => a + b }
 }
 
-/** Ignores null and undefined, as in SQL. So do `avg`, `min` and `max`. */
+/** The sum of the numbers that `of` extracts. Like `avg`, `min` and `max`, it ignores null and undefined, as in SQL. */
 export function sum<V>(of: (value: V) => number | null | undefined): Reversible<V, number, number> {
   return {
     kind: 'sum',
@@ -59,6 +61,7 @@ export function min<V, T extends number | string>(of: (value: V) => T | null | u
   return extreme('min', without(Infinity, of), (a, b) => a < b)
 }
 
+/** The largest number, or the last string in sort order. The result is null without values. */
 export function max<V, T extends number | string>(of: (value: V) => T | null | undefined): Aggregate<V, T, T | null> {
   return extreme('max', without(-Infinity, of), (a, b) => a > b)
 }

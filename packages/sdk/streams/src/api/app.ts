@@ -28,9 +28,9 @@ export interface AppOptions {
 }
 
 export interface TableOptions<K, V> {
-  /** Default: text. */
+  /** The format that decodes the keys of the topic. Default `text`. */
   readonly key?: Format<K>
-  /** Default: bytes. */
+  /** The format that decodes the values of the topic, such as `json<Order>()`. Default `bytes`. */
   readonly value?: Format<V>
 }
 
@@ -45,7 +45,15 @@ const APP = optionNames<AppOptions>({ idle: any })
 const TABLE = optionNames<TableOptions<unknown, unknown>>({ key: any, value: any })
 const STREAM = optionNames<StreamOptions<unknown, unknown>>({ key: any, value: any, at: any })
 
-/** Creates an application. Its name is the group ID of its workers and the prefix of its internal topics, so it must not change. */
+/**
+ * Creates an application. Its name is the group ID of its workers and the prefix of its internal topics, so it must not
+ * change.
+ *
+ * @example
+ * const app = streams('order-count')
+ * app.stream('orders').aggregate('counts', { n: count() }).to('orders-per-customer')
+ * const worker = await app.run({ bootstrap: ['127.0.0.1:9092'], stateDir: 'state' })
+ */
 export function streams(name: string, options: AppOptions = {}): App {
   checkOptions('streams', APP, options)
   return new App(name, options)

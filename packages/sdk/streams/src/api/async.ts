@@ -15,7 +15,7 @@ export interface AsyncOptions {
 }
 
 export interface PredictOptions extends AsyncOptions {
-  /** Default: 64. */
+  /** The maximum number of values in one call of the model. Default: 64. */
   readonly maxBatch?: number
   /** How long a record may wait for its batch to fill. Default: 10 ms. */
   readonly maxWait?: Duration

@@ -22,16 +22,19 @@ export type Left<V, Kind extends JoinKind> = Kind extends 'outer' ? V | null : V
 export type Right<W, Kind extends JoinKind> = Kind extends 'inner' ? W : W | null
 
 export interface StreamJoinOptions<Kind extends JoinKind> {
-  /** The join window: a duration, or how long before and after the left record the right one may be. */
+  /** The join window: a duration, or how long `before` and `after` the left record the right one may be. */
   readonly within: Duration | { readonly before?: Duration; readonly after?: Duration }
   /** The grace period for out-of-order records. Default: 0. */
   readonly late?: Duration
-  /** Default: `inner`. With `left` and `outer`, an unmatched record is emitted once the watermark has passed its join window. */
+  /**
+   * What happens to a record without a match. `inner`, the default, drops it. With `left` and `outer`, it is emitted
+   * once the watermark has passed its join window.
+   */
   readonly kind?: Kind
 }
 
 export interface TableJoinOptions<Kind extends JoinKind> {
-  /** Default: `inner`. */
+  /** Whether a record without a match is dropped (`inner`) or joined with null. Default: `inner`. */
   readonly kind?: Kind
 }
 

@@ -112,7 +112,7 @@ export class Stream<K, V> {
     return new Stream(this.builder, this.builder.rekey('keyBy', this.origin, keyBy(keyOf), options))
   }
 
-  /** Sends the records through a repartition topic, to share that topic between steps or to set the number of partitions. */
+  /** Sends the records through a repartition topic, to share it between steps or to set its number of `partitions`. */
   repartition(name: string, options: { readonly partitions?: number } = {}): Stream<K, V> {
     checkOptions('stream.repartition', REPARTITION, options)
     return new Stream(this.builder, this.builder.repartition(this.origin, name, options))
@@ -219,7 +219,10 @@ export class Stream<K, V> {
     return this.next('predict', predict(model, options, merge), { value: json<R>() })
   }
 
-  /** Writes the records to a topic. Without formats they are written as they were read, and transformed values as JSON. */
+  /**
+   * Writes the records to a topic, with the format `value` and the option `key`. Without formats they are written as
+   * they were read, and transformed values as JSON.
+   */
   to(topic: string, value: Format<V> = this.origin.value, options: { readonly key?: Format<K> } = {}): void {
     checkOptions('stream.to', KEY, options)
     const { key = this.origin.key } = options
@@ -294,6 +297,7 @@ export class Table<K, V> {
     this.origin = origin
   }
 
+  /** Transforms the value of each key. A deleted key stays deleted. */
   map<R>(change: RecordFunction<K, V, R>): Table<K, R> {
     return this.changed('map', change, json<R>())
   }
@@ -349,7 +353,7 @@ export class Table<K, V> {
     return new Stream<K, V | null>(this.builder, { input, key, value, isRekeyed: false, hasKeyFormat, keyTopic })
   }
 
-  /** Writes the changes to a topic, which can be compacted. */
+  /** Writes the changes to a topic, which can be compacted. The option `key` is the format of the keys. */
   to(topic: string, value: Format<V> = this.origin.value, options: { readonly key?: Format<K> } = {}): void {
     checkOptions('table.to', KEY, options)
     const { key = this.origin.key } = options

@@ -28,14 +28,24 @@ interface Aligned extends Lateness {
 
 /** The window type. The start is inclusive and the end exclusive; in sliding windows both are inclusive. */
 export type WindowOptions =
-  /** Consecutive windows of this size that do not overlap. */
-  | (Aligned & { readonly tumbling: Duration })
-  /** Windows of this size that start at intervals of `every`. A record can be in several. */
-  | (Aligned & { readonly hopping: Duration; readonly every: Duration })
-  /** A window of this size for each distinct set of records that fits into one. */
-  | (Lateness & { readonly sliding: Duration })
-  /** Sessions of records that are at most this inactivity gap apart. */
-  | (Lateness & { readonly session: Duration })
+  | (Aligned & {
+      /** The size of consecutive windows that do not overlap. */
+      readonly tumbling: Duration
+    })
+  | (Aligned & {
+      /** The size of windows that start at intervals of `every`. A record can be in several. */
+      readonly hopping: Duration
+      /** The time between the starts of two hopping windows. */
+      readonly every: Duration
+    })
+  | (Lateness & {
+      /** The size of sliding windows. There is one for each distinct set of records that fits into this time. */
+      readonly sliding: Duration
+    })
+  | (Lateness & {
+      /** The inactivity gap: records that are at most this far apart belong to one session. */
+      readonly session: Duration
+    })
 
 type FixedOptions = Exclude<WindowOptions, { readonly sliding: Duration } | { readonly session: Duration }>
 

@@ -27,20 +27,31 @@ const TEST_DRIVER = optionNames<TestDriverOptions>({ partitions: any, now: any, 
 
 /** A record for a topic. */
 export interface TestRecord<K, V> {
+  /** The key, which is encoded with the topic's format. Default: none. */
   readonly key?: K | null
   readonly value: V | null
-  /** Default: the clock of the driver. */
+  /** The time of the record, as a date or in milliseconds since 1970. Default: the clock of the driver. */
   readonly timestamp?: Date | number
+  /** The headers of the record. Default: none. */
   readonly headers?: readonly RecordHeader[]
+  /** The partition to write to. Default: the key decides. */
   readonly partition?: number
 }
 
-/** Runs an application without a cluster. Processing is synchronous, except in asynchronous steps. */
+/**
+ * Runs an application without a cluster. Processing is synchronous, except in asynchronous steps.
+ *
+ * @example
+ * const driver = testDriver(app)
+ * driver.topic('orders').send({ key: 'ada', value: { total: 20 } })
+ * expect(driver.store('counts').get('ada')).toEqual({ n: 1 })
+ */
 export function testDriver(app: App, options: TestDriverOptions = {}): TestDriver {
   checkOptions('testDriver', TEST_DRIVER, options)
   return new TestDriver(app, options)
 }
 
+/** An application that runs in memory with its own clock. `testDriver` creates it. */
 export class TestDriver {
   private readonly worker: MemoryWorker
   private readonly topology: Topology
@@ -124,6 +135,7 @@ function unknown(what: string, name: string, known: readonly string[]): Millrace
   })
 }
 
+/** A topic of a test driver, to which a test writes input or from which it reads results. */
 export class TestTopic<K, V> {
   private readonly worker: MemoryWorker
   private readonly name: string

@@ -4,8 +4,9 @@ import { changelogTopic, inputsOf, type SubTopology, storesOf, type Topology } f
 /** A topology as JSON data: to read, and to compare with that of the next version. */
 export interface Description {
   readonly application: string
-  /** The number of this version, and those of earlier versions by a hash of each. Only in the description that a running application stores. */
+  /** The number of this version. Only the description that a running application stores has it. */
   readonly version?: number
+  /** The numbers of the earlier versions, by a hash of each. Only the stored description has them. */
   readonly earlier?: Readonly<Record<string, number>>
   /** Whether object keys are equal regardless of field order. Missing if the application was first started by a release without this feature. */
   readonly hasSortedKeys?: boolean

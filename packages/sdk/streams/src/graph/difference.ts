@@ -95,7 +95,7 @@ export function formatList(names: readonly string[]): string {
   return names.toSorted().join(' and ')
 }
 
-/** For the log and for errors: a line for each step. */
+/** Formats a result of `compareTopologies` for logs and errors, with a line for each step. */
 export function differenceAsText({ added, losesState, changed }: TopologyDifference): string {
   return [
     ...losesState.map(({ step, why }) => `${step} loses its state: ${why}`),

@@ -40,6 +40,9 @@ export interface RunOptions extends StreamsConnection {
    * and CPU time to write it. Default: 0.
    */
   readonly standbys?: number
+  /**
+   * Saves snapshots of the state, so that a worker without local state replays less of the changelog. Default: none.
+   */
   readonly snapshots?: SnapshotOptions
   /** The URL at which other processes can reach this one, such as `http://10.0.0.5:8080`. `worker.locate` returns it on every worker. */
   readonly address?: string

@@ -9,7 +9,7 @@ import { dirname, join } from 'node:path'
 export interface SnapshotStorage {
   /** Stores an object atomically: it must not be visible until it is complete. */
   put(name: string, content: Uint8Array): Promise<void>
-  /** Null if there is no such object. */
+  /** Reads an object. Resolves with null if there is none with this name. */
   get(name: string): Promise<Uint8Array | null>
   /** The names of all objects in a directory. */
   list(directory: string): Promise<readonly string[]>

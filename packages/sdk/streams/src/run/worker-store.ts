@@ -4,7 +4,9 @@ import type { KeyRange } from './world.ts'
 
 /** The range of a query. All bounds are inclusive and optional. */
 export interface StoreRange<K> {
+  /** The first key to return, in the byte order of the encoded keys. Default: no limit. */
   readonly from?: K
+  /** The last key to return, in the byte order of the encoded keys. Default: no limit. */
   readonly to?: K
   /** Only for windows: those that start at this time or later. */
   readonly since?: Date | number

@@ -20,15 +20,22 @@ export type ProgramClock = 'event' | 'wall'
 
 /** State of the current key. */
 export interface KeyState<T> {
+  /** The value that is stored for the current key, or undefined if there is none. */
   get(): T | undefined
+  /** Stores a value for the current key. It is committed together with the record's offset. */
   set(value: T): void
+  /** Removes the value of the current key. */
   delete(): void
 }
 
 /** Timers of the current key. A key has one timer of each name; setting it again reschedules it. */
 export interface KeyTimers {
-  /** `at` is in event time, or in wall-clock time with `clock: 'wall'`. In milliseconds since 1970; a fraction is rounded up. */
+  /**
+   * Schedules a call of `onTimer`. `at` is in milliseconds since 1970, and a fraction is rounded up. It is in event
+   * time, unless the option `clock` is `wall`.
+   */
   set(name: string, at: number, options?: { readonly clock?: ProgramClock }): void
+  /** Cancels the timer with this name, if the key has one. */
   clear(name: string): void
 }
 
