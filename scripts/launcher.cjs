@@ -23,8 +23,8 @@ function findNode() {
 /** Prints the npm command that provides a supported Node for this kind of installation. */
 function refuse(node) {
   const [project] = __dirname.split(`${sep}node_modules${sep}`)
-  // Without `--no-bin-links`, a global installation would collide with the system's own command `node`.
-  const scope = existsSync(join(project, 'package.json')) ? '' : '--global --no-bin-links '
+  // A global package `node` would collide with the system's command of that name, so it goes into this package.
+  const scope = existsSync(join(project, 'package.json')) ? '' : `--prefix "${dirname(__dirname)}" `
   console.error(refusal(process.versions.node))
   if (project.includes(`${sep}_npx${sep}`))
     console.error(`Upgrade Node, or run: npx --package ${NODE_PACKAGE} --package millrace millrace`)
