@@ -15,6 +15,9 @@ import { FIRST_RELEASE, releasedFile, releases } from '../src/harness/cluster/re
 import { npmInstall } from '../src/harness/npm-install.ts'
 import { testOwnConnector } from './own-connector.ts'
 import { testPackedKafkajs } from './packed-kafkajs.ts'
+import { testOldNode } from './packed-old-node.ts'
+import { testPackedQuality } from './packed-quality.ts'
+import { testPackedReadmes } from './packed-readmes.ts'
 import { testProjectKinds, TOOLS } from './project-kinds.ts'
 import { testPackedShop } from './shop/packed.ts'
 import { HAS_WINE, runOnWindows } from '../src/compat/windows/wine.ts'
@@ -41,6 +44,7 @@ const COMPILER_OPTIONS = {
 
 const directory = mkdtempSync(join(tmpdir(), 'millrace-installation-'))
 const running = dirname(process.execPath)
+const node20 = join(directory, 'node-20', 'node_modules', String(NODE_22), 'bin')
 const node22 = join(directory, 'node-22', 'node_modules', String(NODE_22), 'bin')
 
 /** The environment of a user whose Node is in `bin`. */
@@ -155,22 +159,24 @@ const EXAMPLE_LINES = [
   '{"card":"4711","trial":0.5,"amount":900}',
 ]
 
-/** The installations run at the same time, because most of it is waiting for the registry. */
+const INSTALLERS = {
+  node22: () => install('node-22', `${NODE_22}@22`),
+  node20: () => install('node-20', `${NODE_22}@20`),
+  oldestNode: () => install('node-oldest', `${NODE_22}@22.15.0`),
+  tools: () => install('tools', ...TOOLS),
+  tarballs: packAndInstall,
+  git: () => install('from-git', `git+file://${root}`),
+}
 const installations: Record<string, Promise<string>> = {}
 
-/** Begins them at the first call, so that a test that needs only the tarballs can run without them. */
-async function installAll(): Promise<void> {
-  if (Object.keys(installations).length === 0) beginInstallations()
-  await Promise.all(Object.values(installations))
+/** Resolves with a project. The first call installs it, so that a test can run without those that it does not need. */
+function installation(name: keyof typeof INSTALLERS): Promise<string> {
+  return (installations[name] ??= INSTALLERS[name]())
 }
 
-function beginInstallations(): void {
-  installations['node'] = install('node-22', `${NODE_22}@22`)
-  installations['old-node'] = install('node-20', `${NODE_22}@20`)
-  installations['oldest-node'] = install('node-oldest', `${NODE_22}@22.15.0`)
-  installations['tools'] = install('tools', ...TOOLS)
-  installations['tarballs'] = packAndInstall()
-  installations['git'] = install('from-git', `git+file://${root}`)
+/** The installations run at the same time, because most of it is waiting for the registry. */
+async function installAll(): Promise<void> {
+  await Promise.all((Object.keys(INSTALLERS) as (keyof typeof INSTALLERS)[]).map(installation))
 }
 
 afterAll(async () => {
@@ -194,12 +200,12 @@ it.skipIf(!HAS_WINE)(
 describe.skipIf(NODE_22 === undefined).each([
   { from: 'tarballs', scope: '@millrace', nodes: 1 },
   { from: 'git', scope: 'millrace', nodes: 2 },
-])('Millrace installed from $from', ({ from, scope, nodes }) => {
+] as const)('Millrace installed from $from', ({ from, scope, nodes }) => {
   let project: string
 
   beforeAll(async () => {
     await installAll()
-    project = (await installations[from]) as string
+    project = await installation(from)
     await compile(project, scope, present)
   }, INSTALL_TIMEOUT_MS)
 
@@ -247,7 +253,6 @@ process.stdout.write(String([style.includes('@media'), script.includes('addEvent
   })
 
   it('tells an older Node which one it needs', async () => {
-    const node20 = join(directory, 'node-20', 'node_modules', String(NODE_22), 'bin')
     const needs = /needs Node 22\.15 or newer, and this is Node 20\./
     await expect(run(project, 'npx', ['millrace', '--version'], node20)).rejects.toMatchObject({
       code: 1,
@@ -320,6 +325,21 @@ describe.skipIf(NODE_22 === undefined)('Packing', () => {
   it('prints no warnings', { timeout: INSTALL_TIMEOUT_MS }, async () => {
     expect(await pack()).toBe('')
   })
+})
+
+describe.skipIf(NODE_22 === undefined)('The tarball of', () => {
+  testPackedQuality(join(directory, 'linters'), () => pack().then(() => tarballs), INSTALL_TIMEOUT_MS)
+})
+
+describe.skipIf(NODE_22 === undefined)('The example in the README', () => {
+  testPackedReadmes(() => installation('tarballs'), INSTALL_TIMEOUT_MS)
+})
+
+describe.skipIf(NODE_22 === undefined)('The command on Node 20', () => {
+  testOldNode(async () => {
+    const [project] = await Promise.all([installation('tarballs'), installation('node20')])
+    return { project, oldNode: join(node20, 'node') }
+  }, INSTALL_TIMEOUT_MS)
 })
 
 describe.skipIf(NODE_22 === undefined)('A service with the tarballs', () => {
