@@ -60,6 +60,7 @@ export const SIMULATION: Check = {
 export const TYPE_AWARE_CHECKS: readonly Check[] = [
   { name: 'types of tests', commands: [tsc('tsconfig.json')] },
   { name: 'type-aware lint', commands: [[...OXLINT, '--type-aware']] },
+  { name: 'public API', commands: [['scripts/api/main.ts']] },
 ]
 
 /** `npm run typecheck` checks all files, tests included. */

@@ -1,0 +1,115 @@
+// Compares today's API reports with those of a release. A missing name is a break. Where a signature differs, the
+// compiler decides whether code that was written for the released one still compiles.
+import { spawnSync } from 'node:child_process'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { ROOT } from '../workspace.ts'
+import { releasedName, ReleasedUses, type Use } from './released-uses.ts'
+import { alias, isValue, type Item, type Report, type ReportExport } from './report.ts'
+import { nameOf } from './syntax.ts'
+
+type Reports = ReadonlyMap<string, Report>
+
+export const COMPILER = join(ROOT, 'node_modules', 'typescript', 'bin', 'tsc')
+const COMPILER_OPTIONS = {
+  types: ['node'],
+  noUnusedLocals: false,
+  noUnusedParameters: false,
+  verbatimModuleSyntax: false,
+  isolatedModules: false,
+}
+
+/** Returns a message for each break. `directory` gets the compiler's input, and must be inside the checkout. */
+export function findBreaks(released: Reports, current: Reports, directory: string): string[] {
+  const breaks: string[] = []
+  const programs = new Map<string, readonly Use[]>()
+  mkdirSync(directory, { recursive: true })
+  for (const [name, report] of current) writeFileSync(join(directory, `${name}.ts`), withEverythingExported(report))
+  for (const [name, old] of released) {
+    const now = current.get(name)
+    if (now === undefined) breaks.push(`${name}: the package is gone`)
+    else {
+      breaks.push(...[...lostExports(old, now), ...lostMembers(old, now)].map((message) => `${name}: ${message}`))
+      programs.set(name, releasedProgram(name, old, now))
+    }
+  }
+  return [...new Set([...breaks, ...compile(programs, directory)])]
+}
+
+function lostExports(old: Report, now: Report): string[] {
+  const existsAtRunTime = ({ declaration, isTypeOnly }: ReportExport) => isValue(declaration) && !isTypeOnly
+  return [...old.exports].flatMap(([name, released]) => {
+    const current = now.exports.get(name)
+    if (current === undefined) return `${name} is no longer exported`
+    return existsAtRunTime(released) && !existsAtRunTime(current) ? `${name} is now exported only as a type` : []
+  })
+}
+
+/** Finds what the compiler would miss: it accepts an object type that has lost an optional member. */
+function lostMembers(old: Report, now: Report): string[] {
+  const targets = (report: Report, { surface }: Item): Item[] =>
+    surface.references.flatMap(({ target }) => ('module' in target && report.items.get(target)) || [])
+  return [...old.items.values()].flatMap((item) => {
+    const current = counterpart(now, item)
+    if (current === undefined) return []
+    // A member may have moved into a base type, or with its inline type into a new declaration.
+    const known = new Set(targets(old, item).map(({ name }) => name))
+    const holders = new Set([current])
+    for (const holder of holders)
+      for (const target of targets(now, holder)) if (!known.has(target.name)) holders.add(target)
+    const names = new Set([...holders].flatMap(({ surface }) => surface.members.map(({ node }) => nameOf(node.key))))
+    return item.surface.members
+      .filter(({ node, isInline }) => isInline && !names.has(nameOf(node.key)))
+      .map(({ path }) => `${path} is gone`)
+  })
+}
+
+function counterpart(now: Report, { name }: Item): Item | undefined {
+  const exported = now.exports.get(name)
+  return exported ? now.items.get(exported.declaration) : [...now.items.values()].find((item) => item.name === name)
+}
+
+/** A module that uses each changed declaration as it was released. */
+function releasedProgram(packageName: string, old: Report, now: Report): Use[] {
+  const imports = old.importStatements().map((code) => ({ subject: 'an import', code }))
+  const uses = [...old.items.values()].flatMap((item): Use[] => {
+    const { name, directions } = item
+    const line = (code: string): Use => ({ subject: name, code })
+    const current = counterpart(now, item)
+    // A type that users cannot import may be renamed. It is then compared where it is used.
+    if (current === undefined && !now.exports.has(name)) return old.statements(item).map(line)
+    const imported = line(`import { ${name} } from './${packageName}.js'`)
+    if (current !== undefined && now.statements(current).join() === old.statements(item).join()) return [imported]
+    const statements = old.statements(item, releasedName(name))
+    return [imported, ...statements.flatMap((text) => [line(text), ...new ReleasedUses(name, text, directions).list()])]
+  })
+  return [...imports, ...uses]
+}
+
+function withEverythingExported(report: Report): string {
+  const items = [...report.items.values()]
+  const names = new Set([
+    ...items.map(({ name }) => name),
+    ...Array.from(report.exports, ([name, { declaration }]) => alias(report.nameOf(declaration), name)),
+  ])
+  const statements = items.flatMap((item) => report.statements(item))
+  return [...report.importStatements(), ...statements, `export { ${[...names].join()} }`].join('\n')
+}
+
+function compile(programs: ReadonlyMap<string, readonly Use[]>, directory: string): string[] {
+  for (const [name, uses] of programs)
+    writeFileSync(
+      join(directory, `${name}.uses.ts`),
+      uses.map(({ code }) => `${code.replaceAll('\n', ' ')};\n`).join(''),
+    )
+  const project = { extends: join(ROOT, 'tsconfig.base.json'), compilerOptions: COMPILER_OPTIONS }
+  writeFileSync(join(directory, 'tsconfig.json'), JSON.stringify(project))
+  const args = [COMPILER, '--pretty', 'false', '--checkers', '1']
+  const { status, stdout, stderr } = spawnSync(process.execPath, args, { cwd: directory, encoding: 'utf8' })
+  if (status === 0) return []
+  return (stdout.trim() || `The compiler failed: ${stderr}`).split(/\n(?! )/).map((error) =>
+    error.replace(/^(\S+)\.uses\.ts\((\d+),\d+\): error \w+:/, (_, name: string, line: string) => {
+      return `${name}: ${programs.get(name)?.[Number(line) - 1]?.subject} has changed:`
+    }),
+  )
+}

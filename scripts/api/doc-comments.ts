@@ -1,0 +1,69 @@
+// Finds the public functions, classes, constants, methods and options whose doc comment is missing or says too little.
+import type { Item, Report } from './report.ts'
+import type { PublicMember } from './surface.ts'
+import { declaresValue, nameOf, unwrap } from './syntax.ts'
+
+/** A program begins to use a package, or one of its parts, with one of these. Each needs an `@example`. */
+const ENTRY_POINTS = new Set([
+  'createClient',
+  'Client.producer',
+  'Client.consumer',
+  'Client.queue',
+  'schemaRegistry',
+  'streams',
+  'testDriver',
+  's3',
+  'createTestCluster',
+  'runSource',
+  'runSink',
+  'Kafka',
+  'planCluster',
+])
+
+/** These types describe other libraries: OpenTelemetry's module, which users pass in whole, and kafkajs's broker. */
+const FOREIGN_TYPES = /\/open-telemetry\.ts |\/kafkajs\/\S+ (?:Broker|BrokerMetadata|ProduceRequest|FetchRequest)$/
+
+/** Returns a message for each problem, which begins with the path of its source file. */
+export function findUndocumented(report: Report): string[] {
+  return [...report.items.values()].flatMap((item) => {
+    const { name, module, statements } = item.declaration
+    if (item.isDeprecated || FOREIGN_TYPES.test(`${module.path} ${name}`)) return []
+    const values = statements.filter(declaresValue).map((node) => ({ node, path: name }))
+    // Editors show the comment of the first overload for those that have none.
+    const comments = new Map(
+      [...values, ...item.surface.members].toReversed().map(({ node, path }) => [path, module.docComment(node)]),
+    )
+    const isConstant = values.some(({ node }) => unwrap(node).type === 'VariableDeclaration')
+    const required = [
+      ...(report.exports.has(item.name) ? values : []),
+      ...(isConstant ? [] : item.surface.members.filter((member) => needsComment(item, member))),
+    ]
+    return [...new Set(required.map(({ path }) => path))].flatMap((path) => {
+      const problem = findProblem(path, comments)
+      return problem === null ? [] : `${module.path}: ${path} ${problem}`
+    })
+  })
+}
+
+function needsComment({ name, directions }: Item, { node, path, isReversed }: PublicMember): boolean {
+  if (node.computed || nameOf(node.key) === 'constructor') return false
+  const isNested = path.split('.').length > 2
+  if ('kind' in node) return !isNested
+  const type = node.typeAnnotation?.typeAnnotation.type
+  // These only tell the branches of a union apart.
+  if (type === 'TSNeverKeyword' || type === 'TSUndefinedKeyword') return false
+  if (type === 'TSFunctionType' && !isNested) return true
+  // An option is a member of a type of options, or an optional member of anything else that users pass in.
+  if (/(?:Options|Config|Connection)(?:_\d+)?$/.test(name) && !isNested) return true
+  return node.optional === true && directions.has(isReversed ? 'output' : 'input')
+}
+
+function findProblem(path: string, comments: ReadonlyMap<string, string>): string | null {
+  const comment = comments.get(path) ?? ''
+  // The comment of a method may explain the options that its signature declares inline.
+  const [, method = '', option] = /^(.+\..+)\.(.+)$/.exec(path) ?? []
+  if (comment === '') return comments.get(method)?.includes(`\`${option}\``) ? null : 'has no doc comment'
+  if (/^(?:Default|By default|In (?:milli)?seconds)\b/.test(comment))
+    return 'has a doc comment that does not begin with its purpose'
+  return ENTRY_POINTS.has(path) && !comment.includes('@example') ? 'has no @example' : null
+}

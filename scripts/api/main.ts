@@ -1,0 +1,89 @@
+// `npm run api` checks the public API of the published packages. The released API is compiled from the history of the
+// repository, so rewriting the reports cannot hide a break.
+import { execFileSync } from 'node:child_process'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { parseArgs } from 'node:util'
+import { LAST_RELEASE, releases } from '../../test-e2e/src/harness/cluster/released-program.ts'
+import { entryOf, publicEntry, ROOT, workspaceName, workspacePackages } from '../workspace.ts'
+import { COMPILER, findBreaks } from './compatibility.ts'
+import { findUndocumented } from './doc-comments.ts'
+import { createReports, type Report } from './report.ts'
+
+const USAGE = `npm run api [-- OPTIONS]
+
+Checks that the reports in api/ are current, that the names and signatures of the last release still work, and that
+public functions and options have doc comments.
+
+  --write   Updates the reports.
+  --json    Prints the problems as JSON.
+`
+/** The packages whose types others use. Their reports come first, so that the others import from them. */
+const FOUNDATIONS = ['client', 'registry', 'connect', 'streams']
+
+/** Compiles the declarations of a checkout into `output`, and returns the report of each published package. */
+function readReports(root: string, output: string): ReadonlyMap<string, Report> {
+  const args = [COMPILER, '-p', join(root, 'tsconfig.build.json'), '--outDir', output, '--checkers', '1']
+  execFileSync(process.execPath, args, { stdio: ['ignore', 2, 2], env: { GOGC: '300', ...process.env } })
+  const packages = workspacePackages(root)
+  const source = (entry: string): string => `${packages.get(dirname(entry))?.directory}/src/${basename(entry)}.ts`
+  const published = [...packages].filter(([, { manifest }]) => manifest.private !== true).map(([name]) => name)
+  const entries = new Map(
+    [...FOUNDATIONS, ...published.sort()].map((name) => [name, source(publicEntry(`${name}/index`))]),
+  )
+  entries.set('millrace', source('cli/index'))
+  const read = (path: string): string => readFileSync(join(output, path.replace(/ts$/, 'd.ts')), 'utf8')
+  const locate = (specifier: string): string | null =>
+    workspaceName(specifier) === null ? null : source(entryOf(specifier))
+  return createReports({ read, locate }, entries)
+}
+
+function compareWithRelease(current: ReadonlyMap<string, Report>, work: string): string[] {
+  if (!releases.includes(LAST_RELEASE)) {
+    process.stderr.write(`api: not compared with ${LAST_RELEASE}, which this clone lacks; run git fetch --unshallow\n`)
+    return []
+  }
+  process.stderr.write(`api: comparing with the release ${LAST_RELEASE}\n`)
+  const checkout = join(work, 'release')
+  mkdirSync(checkout)
+  const paths = ['tsconfig*.json', 'packages/*/package.json', 'packages/*/src/*']
+  const input = execFileSync('git', ['archive', LAST_RELEASE, ...paths], { cwd: ROOT, maxBuffer: 1 << 30 })
+  execFileSync('tar', ['-xf', '-'], { cwd: checkout, input })
+  return findBreaks(readReports(checkout, join(work, 'released')), current, join(work, 'uses')).map(
+    (message) =>
+      `${message}\n  Programs for ${LAST_RELEASE} may use it. Keep the released form, and mark it @deprecated.`,
+  )
+}
+
+function checkFile(name: string, report: Report): string[] {
+  const [file, text] = [join(ROOT, 'api', `${name}.d.ts`), report.toString()]
+  if (options.write) writeFileSync(file, text)
+  const isCurrent = existsSync(file) && readFileSync(file, 'utf8') === text
+  return isCurrent ? [] : [`api/${name}.d.ts is out of date; run npm run api -- --write`]
+}
+
+function findProblems(): string[] {
+  mkdirSync(join(ROOT, '.cache'), { recursive: true })
+  const work = mkdtempSync(join(ROOT, '.cache', 'api-'))
+  try {
+    process.stderr.write('api: compiling the declarations\n')
+    const reports = readReports(ROOT, join(work, 'current'))
+    return [
+      ...[...reports].flatMap(([name, report]) => checkFile(name, report)),
+      ...new Set([...reports.values()].flatMap(findUndocumented)),
+      ...compareWithRelease(reports, work),
+    ]
+  } finally {
+    rmSync(work, { recursive: true, force: true })
+  }
+}
+
+const flag = { type: 'boolean' } as const
+const { values: options } = parseArgs({ options: { write: flag, json: flag, help: flag } })
+if (options.help) process.stdout.write(USAGE)
+else {
+  const problems = findProblems()
+  const lines = options.json ? [JSON.stringify({ problems })] : [...problems, `api: ${problems.length} problems`]
+  process.stdout.write(`${lines.join('\n')}\n`)
+  process.exitCode = problems.length === 0 ? 0 : 1
+}

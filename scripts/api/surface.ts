@@ -1,0 +1,101 @@
+// Finds what users can see of a declaration: its public members, and the other declarations that those refer to.
+import { type Declaration, type Import, Module } from './modules.ts'
+import { children, isMember, type Member, nameOf, type Node, unwrap } from './syntax.ts'
+
+/** A place in a declaration that names another one. */
+export interface Reference {
+  readonly start: number
+  readonly end: number
+  readonly target: Declaration | Import
+  /** The name in the file of the reference. */
+  readonly localName: string
+  /** Whether values flow here against the direction of the declaration, as the arguments of a function do. */
+  readonly isReversed: boolean
+}
+
+export interface PublicMember extends Pick<Reference, 'isReversed'> {
+  readonly node: Member
+  /** The way from the declaration to the member, such as `RunOptions.retry.attempts`. */
+  readonly path: string
+  /** Whether the member belongs to an object type, and not directly to a class or an interface. */
+  readonly isInline: boolean
+}
+
+export interface Surface {
+  readonly references: Reference[]
+  readonly members: PublicMember[]
+  /** The parts that are not part of the API, each with the text that a report has in its place. */
+  readonly omissions: { readonly start: number; readonly end: number; readonly text: string }[]
+}
+
+/** The fields of nodes that hold the name of another declaration. */
+const NAME_FIELDS = new Set(['typeName', 'exprName', 'expression', 'superClass', 'qualifier'])
+/** The parts of a node and the compiled graph of a streams application. Tests can reach them, but they are no API. */
+const INTERNALS =
+  /^packages\/(?:cluster|node\/server|core\/base\/src\/world|sdk\/streams\/src\/graph\/(?:node|topology))\b/
+const SETTING = /^\{(?=.*\bdoc: )[^{]*?\btype: ['"]([A-Z]+)['"];/s
+
+/**
+ * Members are hidden if they are private, protected or tagged `@internal`. So is a constructor that needs an instance
+ * of a class that is not among `exported`, because users cannot call it. Returns null for one of the `INTERNALS`.
+ */
+export function surfaceOf(declaration: Declaration, exported: ReadonlySet<Declaration>): Surface | null {
+  if (INTERNALS.test(declaration.module.path) && !exported.has(declaration)) return null
+  return scan(declaration, (constructor) => {
+    const needed = new Set([{ ...declaration, statements: [constructor] }])
+    for (const type of needed) {
+      if (type.statements.some((statement) => unwrap(statement).type === 'ClassDeclaration')) return true
+      for (const { target } of scan(type, () => false).references)
+        if ('module' in target && !exported.has(target)) needed.add(target)
+    }
+    return false
+  })
+}
+
+function scan({ name, module, statements }: Declaration, isInternal: (constructor: Node) => boolean): Surface {
+  const surface: Surface = { references: [], members: [], omissions: [] }
+  const omit = ({ start, end }: Pick<Node, 'start' | 'end'>, text: string): void =>
+    void surface.omissions.push({ start, end, text })
+  const isHidden = (member: Member): boolean =>
+    /private|protected/.test(member.accessibility ?? '') ||
+    member.key.type === 'PrivateIdentifier' ||
+    module.docComment(member).includes('@internal') ||
+    (nameOf(member.key) === 'constructor' && isInternal(member))
+
+  function visit(node: Node, outer: Omit<PublicMember, 'node'>): void {
+    const { isReversed, isInline } = outer
+    const path = isMember(node) ? `${outer.path}.${nameOf(node.key)}` : outer.path
+    if (isMember(node) && isHidden(node)) return omit(node, '')
+    // Of a connector's setting, only the name and the type are reported. Its description and its choices may change.
+    const setting = node.type === 'TSTypeLiteral' ? SETTING.exec(module.text.slice(node.start, node.end)) : null
+    if (setting !== null) return omit(node, `{ type: '${setting[1]}'; doc: string }`)
+    if (isMember(node)) surface.members.push({ node, path, isReversed, isInline })
+    for (const [field, child] of children(node))
+      if (NAME_FIELDS.has(field) || (field === 'key' && isMember(node) && node.computed)) {
+        const reference = resolve(module, child.type === 'TSImportType' ? child : node, child)
+        if (reference !== null) surface.references.push({ ...reference, isReversed })
+      } else {
+        const isParameter = field === 'params' && !node.type.startsWith('TSTypeParameter')
+        if (child.type === 'ObjectPattern' && isParameter && 'params' in node) {
+          const name = `arg${(node.params as Node[]).indexOf(child)}${child.optional ? '?' : ''}`
+          omit({ start: child.start, end: child.typeAnnotation?.start ?? child.end }, name)
+        }
+        visit(child, { path, isReversed: isReversed !== isParameter, isInline: node.type === 'TSTypeLiteral' })
+      }
+  }
+
+  for (const statement of statements) visit(statement, { path: name, isReversed: false, isInline: false })
+  return surface
+}
+
+/** Resolves `Name`, `namespace.Name` and `import('file').Name`. */
+function resolve(module: Module, parent: Node, node: Node): Omit<Reference, 'isReversed'> | null {
+  const imported = parent.type === 'TSImportType' ? parent : null
+  const qualified = imported?.qualifier ?? node
+  const [localName = '', inner = ''] = nameOf(qualified).split('.')
+  const first = module.lookUp(localName, imported?.source.value)
+  const target = first instanceof Module ? first.exports.get(inner)?.resolve() : first
+  if (target === undefined || target instanceof Module) return null
+  const length = localName.length + (first === target ? 0 : inner.length + 1)
+  return { start: (imported ?? node).start, end: qualified.start + length, target, localName }
+}
