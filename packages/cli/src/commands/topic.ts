@@ -1,5 +1,5 @@
 import { viewCluster } from '@millrace/operations'
-import { commandText, pluralize, durationText, ErrorCode, sizeText } from '@millrace/base'
+import { commandText, durationText, ErrorCode, inheritingCompanions, pluralize, sizeText } from '@millrace/base'
 import { type Client, KafkaError, type RemoteLog, type TopicMetadata } from '@millrace/client'
 import { parseBoolean } from '@millrace/settings'
 import { newReplicas } from '../balance/replication-factor.ts'
@@ -209,8 +209,7 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
           ? partlyDone(`Topic ${name} has ${partitions} partitions now, but the same settings as before.`, error)
           : error
       })
-    const moves = factor === undefined ? [] : newReplicas(await viewCluster(admin), name, factor)
-    if (moves.length > 0) await admin.reassign(name, moves)
+    const moves = factor === undefined ? [] : await changeFactor(admin, name, factor)
     if (grows) preview += changeLine('partitions', before.length, partitions)
     const [moved] = moves
     if (moved !== undefined && factor !== undefined)
@@ -227,6 +226,21 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
     if (moves.length > 0)
       note(`Its replicas are being reassigned. To check progress: millrace topic reassign ${commandText(name)}`)
   })
+}
+
+/** Reassigns a topic and the companions that hold its records. Resolves with the moves of the topic itself. */
+async function changeFactor(
+  admin: Client['admin'],
+  name: string,
+  factor: number,
+): Promise<ReturnType<typeof newReplicas>> {
+  const view = await viewCluster(admin)
+  const companions = inheritingCompanions(name).filter((companion) =>
+    view.topics.some((topic) => topic.name === companion),
+  )
+  const plans = new Map([name, ...companions].map((topic) => [topic, newReplicas(view, topic, factor)]))
+  for (const [topic, moves] of plans) if (moves.length > 0) await admin.reassign(topic, moves)
+  return plans.get(name) ?? []
 }
 
 function already({ partitions, replicationFactor }: AlterOptions): string {

@@ -1,4 +1,4 @@
-import { ErrorCode, topicNameProblem, unreachable } from '@millrace/base'
+import { authorizingTopic, ErrorCode, topicNameProblem, unreachable } from '@millrace/base'
 import {
   BROKER_KEYS,
   brokerConfigConflicts,
@@ -22,6 +22,7 @@ import {
   withoutListener,
 } from '@millrace/settings'
 import type { ConfigKey, Properties } from '@millrace/settings'
+import { addInheritedChanges, keepFixedConfigs } from './companion-settings.ts'
 import { type Altered, configChangeRecords } from './config-records.ts'
 import { newDeadLetterTopicProblem } from './dead-letter-topics.ts'
 import type { ConfigResource } from './image.ts'
@@ -87,19 +88,20 @@ export function alterConfigs(
   return alterEach(context, resources, validateOnly, (resource, { configs }) => {
     const next = new Map<string, string>()
     for (const { name, value } of configs) applyOperation(context, resource, next, { name, operation: 'set', value })
-    // A client that replaces all settings may not know these, and does not mean to remove them.
-    const kept = isClusterWide(resource)
-      ? [MIN_ISR, 'producer.id.first']
-      : resource.kind === 'topic'
-        ? MIRROR_SETTINGS
-        : []
     const stored = context.state.configs(resource)
-    for (const name of kept) {
+    for (const name of keptSettings(resource, stored)) {
       const value = stored.get(name)
       if (value !== undefined && !next.has(name)) next.set(name, value)
     }
     return next
   })
+}
+
+/** A client that replaces all settings may not know these, and does not mean to remove them. */
+function keptSettings(resource: ConfigResource, stored: Properties): Iterable<string> {
+  if (resource.kind !== 'topic') return isClusterWide(resource) ? [MIN_ISR, 'producer.id.first'] : []
+  const areInherited = authorizingTopic(resource.name) !== resource.name
+  return areInherited ? stored.keys() : MIRROR_SETTINGS
 }
 
 function* alterEach<T extends ConfigTarget & (HasOperations | HasConfigs)>(
@@ -123,6 +125,7 @@ function* alterEach<T extends ConfigTarget & (HasOperations | HasConfigs)>(
       checkNamedOnce(target)
       const wanted = nextOf(resource, target)
       for (const dropped of DROPPED_TOPIC_KEYS) if (resource.kind === 'topic') wanted.delete(dropped)
+      if (resource.kind === 'topic') keepFixedConfigs(resource.name, context.state.configs(resource), wanted)
       const next =
         resource.kind === 'topic' ? withCompaction(resource.name, wanted, context.state.configs(resource)) : wanted
       if (resource.kind === 'topic') checkTiering(context.state, resource.name, next)
@@ -134,6 +137,7 @@ function* alterEach<T extends ConfigTarget & (HasOperations | HasConfigs)>(
       return { ...Rejected.outcome(error), kind, name }
     }
   })
+  addInheritedChanges(context.state, brokerProperties(context), altered)
   return { records: validateOnly ? [] : yield* configChangeRecords(context, altered), response }
 }
 

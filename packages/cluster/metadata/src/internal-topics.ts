@@ -1,4 +1,4 @@
-import { ErrorCode, INTERNAL_TOPICS, OFFSETS_TOPIC, SHARE_STATE_TOPIC } from '@millrace/base'
+import { ErrorCode, hasOnePartition, INTERNAL_TOPICS, OFFSETS_TOPIC, SHARE_STATE_TOPIC } from '@millrace/base'
 import type { Properties } from '@millrace/settings'
 import { Rejected } from './outcome.ts'
 
@@ -16,6 +16,11 @@ function describeContent(topic: string): string {
  * transactional id, so with another number it would not find them.
  */
 export function checkMayGrow(topic: string): void {
+  if (hasOnePartition(topic))
+    throw new Rejected(
+      ErrorCode.INVALID_TOPIC_EXCEPTION,
+      `no partitions can be added to ${topic}: only the first is delivered`,
+    )
   if (!INTERNAL_TOPICS.has(topic)) return
   throw new Rejected(
     ErrorCode.INVALID_TOPIC_EXCEPTION,

@@ -1,6 +1,7 @@
 import {
   ErrorCode,
   isInternalTopic,
+  mayCollide,
   randomUuid,
   RESTORE_GAP,
   restoreCount,
@@ -84,7 +85,7 @@ export function checkName({ state }: MachineContext, name: string, created: Read
   if (restoreAttempt(state) !== null && !isInternalTopic(name))
     throw new Rejected(ErrorCode.LEADER_NOT_AVAILABLE, 'the cluster is being restored')
   const similar = state.collision(name) ?? created.get(topicCollisionKey(name))
-  if (similar !== undefined)
+  if (similar !== undefined && mayCollide(name))
     throw new Rejected(
       ErrorCode.INVALID_TOPIC_EXCEPTION,
       `topic name "${name}" collides with "${similar}": names may not differ only in "." and "_", because metric names use the same character for both`,

@@ -59,6 +59,11 @@ export function deletedWith(topic: string): readonly string[] {
   return [scheduleTopic(topic)]
 }
 
+/** The companions that hold records of a topic. They inherit its ACLs, its durability and its size limit. */
+export function inheritingCompanions(topic: string): readonly string[] {
+  return [scheduleTopic(topic), undeliverableTopic(topic)]
+}
+
 /** The topic whose ACLs apply: the owner for a companion that holds its records, and otherwise the topic itself. */
 export function authorizingTopic(topic: string): string {
   const hasDeadLetters = topic.startsWith(UNDELIVERABLE_PREFIX) && progressSource(topic) === null
@@ -76,6 +81,14 @@ export function isRetryTopic(topic: string): boolean {
  */
 export function isDeliveryTopic(topic: string): boolean {
   return topic.startsWith(SCHEDULE_PREFIX) || topic.startsWith(UNDELIVERABLE_PREFIX) || isRetryTopic(topic)
+}
+
+/**
+ * Whether Kafka's rule applies that topic names may not differ only in "." and "_". The groups `a.b` and `a_b` are
+ * distinct, so each needs its own retry topic, with its own companions.
+ */
+export function mayCollide(topic: string): boolean {
+  return !isRetryTopic(ownerOf(topic) ?? topic)
 }
 
 /** Whether a listing of all topics leaves this one out, because other clients match their patterns against it. */
@@ -98,7 +111,62 @@ export function scheduleTargetProblem(target: string): string | null {
 /** Room for the ID and the headers of a scheduled record. */
 const OVERHEAD_BYTES = 4_096
 
-/** The settings of a new schedule topic, which has one partition. `maxMessageBytes` is that of its target. */
+const MIN_IN_SYNC = 'min.insync.replicas'
+
+/** The settings of an owner from which those of its companions are derived. */
+export interface OwnerSettings {
+  readonly maxMessageBytes: number
+  /** The owner's own `min.insync.replicas`, or undefined if it uses that of the brokers. */
+  readonly minInSync?: string | undefined
+}
+
+/** The settings that a companion needs to keep its records. The controller refuses to change them. */
+export function fixedConfigs(topic: string): Readonly<Record<string, string>> {
+  // Retention would delete waiting records, and compaction would drop all but the last retry of a key.
+  if (scheduleTarget(topic) !== null) return { 'cleanup.policy': 'compact' }
+  return isRetryTopic(topic) ? { 'cleanup.policy': 'delete' } : {}
+}
+
+/** Whether partitions cannot be added to a companion. A cancellation must follow its record in the same log. */
+export function hasOnePartition(topic: string): boolean {
+  return scheduleTarget(topic) !== null
+}
+
+/**
+ * The settings of a new schedule or topic of undeliverable records. Both have one partition, and the replication
+ * factor of their owner.
+ */
+export function companionConfigs(
+  companion: string,
+  { maxMessageBytes, minInSync }: OwnerSettings,
+): Record<string, string> {
+  return {
+    ...(scheduleTarget(companion) === null ? UNDELIVERABLE_CONFIGS : scheduleTopicConfigs(maxMessageBytes)),
+    ...(minInSync !== undefined && { [MIN_IN_SYNC]: minInSync }),
+  }
+}
+
+/** The settings of such a companion after its owner has changed. Sizes never shrink, because large records may wait. */
+export function inheritConfigs(
+  companion: string,
+  current: ReadonlyMap<string, string>,
+  { before, after }: { readonly before: OwnerSettings; readonly after: OwnerSettings },
+): ReadonlyMap<string, string> {
+  const next = new Map(current)
+  const derived = companionConfigs(companion, after)
+  if (after.maxMessageBytes > before.maxMessageBytes)
+    for (const name of ['max.message.bytes', 'segment.bytes'])
+      if (Number(derived[name]) > Number(current.get(name) ?? 0)) next.set(name, derived[name] as string)
+  if (after.minInSync === before.minInSync) return next
+  if (after.minInSync === undefined) next.delete(MIN_IN_SYNC)
+  else next.set(MIN_IN_SYNC, after.minInSync)
+  return next
+}
+
+/** A dead letter that did not fit would block all later records, and a producer cannot send a much larger one. */
+const UNDELIVERABLE_CONFIGS = { 'cleanup.policy': 'delete', 'max.message.bytes': String(100 << 20) }
+
+/** The settings of a schedule whose target has this `max.message.bytes`. */
 export function scheduleTopicConfigs(maxMessageBytes: number): Record<string, string> {
   return {
     'cleanup.policy': 'compact',

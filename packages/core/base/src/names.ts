@@ -55,3 +55,6 @@ export function topicCollisionKey(name: string): string {
 
 /** The user in the traffic metrics of a node's own clients, which have no principal. */
 export const NODE_USER = '(node)'
+
+/** The software name that all releases of Millrace's client send to brokers (KIP-511). */
+export const CLIENT_SOFTWARE = 'millrace-ts'

@@ -59,6 +59,8 @@ export {
   MAX_DELAY_MS,
   MAX_SCHEDULE_ID_BYTES,
   readScheduled,
+  deliveryProblem,
+  type DeliveryLimits,
   scheduleProblem,
 } from './scheduled.ts'
 export type { ScheduledRecord } from './scheduled.ts'

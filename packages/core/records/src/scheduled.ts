@@ -98,22 +98,43 @@ function fromFields(
   }
 }
 
-/** The state of a target when a record is scheduled for it. */
-export interface ScheduleLimits {
-  readonly nowMs: number
+/** Which records a target accepts. A limit that is missing is not checked. */
+export interface DeliveryLimits {
   readonly partitions: number
+  readonly isCompacted?: boolean
+  readonly timestampBeforeMaxMs?: number
+  readonly timestampAfterMaxMs?: number
+}
+
+/** The state of a target when a record is scheduled for it. */
+export interface ScheduleLimits extends DeliveryLimits {
+  readonly nowMs: number
 }
 
 /** Why a record cannot be scheduled; null if it can. */
 export function scheduleProblem(record: Omit<BatchRecord, 'offset'>, limits: ScheduleLimits): string | null {
   const scheduled = readScheduled(record)
   if (typeof scheduled === 'string') return scheduled
-  const { dueMs, partition } = scheduled
+  const { dueMs } = scheduled
   const delayMs = dueMs - Math.max(limits.nowMs, record.timestamp)
   if (delayMs > MAX_DELAY_MS)
     return `the delay is ${durationText(delayMs)}, but at most ${durationText(MAX_DELAY_MS)} are allowed`
-  if (partition === null || partition < limits.partitions) return null
-  return `the target has no partition ${partition}, only 0 to ${limits.partitions - 1}`
+  return deliveryProblem(scheduled, limits, Math.max(dueMs, limits.nowMs))
+}
+
+/** Why a target would reject a record at this time, apart from its size; null if it would not. */
+export function deliveryProblem(
+  { key, partition, timestamp }: ScheduledRecord,
+  limits: DeliveryLimits,
+  atMs: number,
+): string | null {
+  const { partitions, isCompacted = false, timestampBeforeMaxMs = Infinity, timestampAfterMaxMs = Infinity } = limits
+  if (key === null && isCompacted) return 'the topic is compacted, and the record has no key'
+  if (partition !== null && partition >= partitions)
+    return `the topic has no partition ${partition}, only 0 to ${partitions - 1}`
+  const ageMs = atMs - (timestamp ?? atMs)
+  if (ageMs > timestampBeforeMaxMs) return 'its timestamp is older than message.timestamp.before.max.ms allows'
+  return -ageMs > timestampAfterMaxMs ? 'its timestamp is later than message.timestamp.after.max.ms allows' : null
 }
 
 /** NaN unless the bytes are 1 to 15 digits. */

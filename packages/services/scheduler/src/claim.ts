@@ -1,4 +1,12 @@
-import type { ProducerRecord, Transaction } from '@millrace/client'
+import { ErrorCode } from '@millrace/base'
+import {
+  type Client,
+  KafkaError,
+  type Producer,
+  type ProducerOptions,
+  type ProducerRecord,
+  type Transaction,
+} from '@millrace/client'
 import type { WaitingRecord } from './payloads.ts'
 import type { ScheduleLog } from './schedule-log.ts'
 
@@ -8,19 +16,54 @@ export class ConflictError extends Error {
 }
 
 /**
- * How long a claim waits for its reader to catch up, which earlier transactions block. A claim that gave up soon would start again behind the next one,
- * and overlapping ones would block it forever. Its own timeout is the default of clients, which every `transaction.max.timeout.ms` allows.
+ * How long a claim waits for its reader to catch up, which earlier transactions block. A claim that gave up soon would
+ * start again behind the next one, and overlapping ones would block it forever.
  */
 export const CATCH_UP_MS = 50_000
 
 /** The options of a producer for claims. The records of a claim must form one batch. */
-export const CLAIM_PRODUCER = {
+const CLAIM_PRODUCER = {
   lingerMs: 0,
   batchBytes: 512 << 10,
-  transactionTimeoutMs: CATCH_UP_MS + 10_000,
   deliveryTimeoutMs: 10_000,
   injectTraceContext: false,
 } as const
+
+type ClaimOptions = Pick<ProducerOptions, 'transactionalId' | 'compression'>
+
+/**
+ * Runs the transactions of claims. It halves their timeout until the brokers accept it, because reading their
+ * `transaction.max.timeout.ms` would need another permission.
+ */
+export class ClaimProducer {
+  private readonly open: () => Producer
+  private timeoutMs = CATCH_UP_MS + 10_000
+  private producer: Producer
+
+  constructor(client: Client, options: ClaimOptions) {
+    this.open = () => client.producer({ ...CLAIM_PRODUCER, ...options, transactionTimeoutMs: this.timeoutMs })
+    this.producer = this.open()
+  }
+
+  async transaction<T>(work: (transaction: Transaction) => Promise<T>): Promise<T> {
+    const { producer } = this
+    try {
+      return await producer.transaction(work)
+    } catch (error) {
+      const isTooLong = error instanceof KafkaError && error.code === ErrorCode.INVALID_TRANSACTION_TIMEOUT
+      if (!isTooLong || this.timeoutMs === 1) throw error
+      this.timeoutMs = Math.floor(this.timeoutMs / 2)
+      this.producer = this.open()
+      await producer.close({ timeoutMs: 0 })
+      return this.transaction(work)
+    }
+  }
+
+  /** Aborts a transaction that is still open. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.producer.close({ timeoutMs: 0 })
+  }
+}
 
 /** A waiting record, and the record with its ID that takes its position: a tombstone, or a new version. */
 export interface Replacement {

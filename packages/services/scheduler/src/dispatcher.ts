@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
-import { type Client, KafkaError, type Producer, SendAllError, type Transaction } from '@millrace/client'
-import { CATCH_UP_MS, claim, CLAIM_PRODUCER, ConflictError } from './claim.ts'
+import { type Client, KafkaError, SendAllError, type Transaction } from '@millrace/client'
+import { CATCH_UP_MS, claim, ClaimProducer, ConflictError } from './claim.ts'
 import type { SchedulerClock } from './clock.ts'
 import { Payloads, type WaitingRecord } from './payloads.ts'
 import { route, type Routed } from './routing.ts'
@@ -42,7 +42,7 @@ export class Dispatcher {
   private readonly deps: DispatcherDeps
   private readonly log: ScheduleLog
   private readonly payloads: Payloads
-  private readonly producer: Producer
+  private readonly producer: ClaimProducer
   private target: { readonly found: Target | null; readonly atMs: number } | null = null
   /** Halved after a conflict or a rejection, until the record that causes it is alone. */
   private limit = MAX_TRANSACTION_RECORDS
@@ -54,7 +54,7 @@ export class Dispatcher {
     this.deps = deps
     this.log = log
     this.payloads = new Payloads(deps, log)
-    this.producer = deps.client.producer({ ...CLAIM_PRODUCER, transactionalId: log.topic })
+    this.producer = new ClaimProducer(deps.client, { transactionalId: log.topic })
   }
 
   /** Delivers the first records that are due at this time, if there are any. Resolves when the index no longer has them, or has changed. */
@@ -84,7 +84,7 @@ export class Dispatcher {
   /** Aborts a transaction that is still open. */
   async close(): Promise<void> {
     this.payloads.close()
-    await this.producer.close({ timeoutMs: 0 })
+    await this.producer[Symbol.asyncDispose]()
   }
 
   private async prepare(nowMs: number): Promise<readonly Outgoing[]> {
@@ -126,7 +126,8 @@ export class Dispatcher {
       this.log,
       outgoing.map(({ waiting }) => ({ waiting, by })),
     )
-    const compression = outgoing.some(({ isLarge }) => isLarge) ? 'gzip' : 'none'
+    const compression =
+      (['zstd', 'gzip'] as const).find((name) => outgoing.some(({ codec }) => codec === name)) ?? 'none'
     const records = outgoing.map(({ record }) => record)
     await transaction.sendAll(records, { compression }).catch((error: unknown) => {
       throw asRejection(error, outgoing) ?? error

@@ -1,7 +1,7 @@
 import { MillraceError } from '@millrace/base'
-import type { Client, Producer } from '@millrace/client'
+import type { Client } from '@millrace/client'
 import { DELIVERY_HEADERS } from '@millrace/records'
-import { claim, CLAIM_PRODUCER, ConflictError } from './claim.ts'
+import { claim, ClaimProducer, ConflictError } from './claim.ts'
 import type { WaitingRecord } from './payloads.ts'
 import { type ScheduleReader, toEntry } from './schedule-reader.ts'
 
@@ -21,11 +21,15 @@ export async function* release(
 ): AsyncGenerator<{ readonly scheduleId: string; readonly outcome: ReleaseOutcome }, void> {
   const transactionalId = `millrace-release-${reader.log.target}`
   // A record may fit into the schedule topic only with compression.
-  await using producer = client.producer({ ...CLAIM_PRODUCER, transactionalId, compression: 'gzip' })
+  await using producer = new ClaimProducer(client, { transactionalId, compression: 'gzip' })
   for (const scheduleId of scheduleIds) yield { scheduleId, outcome: await releaseOne(producer, reader, scheduleId) }
 }
 
-async function releaseOne(producer: Producer, reader: ScheduleReader, scheduleId: string): Promise<ReleaseOutcome> {
+async function releaseOne(
+  producer: ClaimProducer,
+  reader: ScheduleReader,
+  scheduleId: string,
+): Promise<ReleaseOutcome> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const waiting = await reader.record(scheduleId)
     if (waiting === null) return 'not-waiting'

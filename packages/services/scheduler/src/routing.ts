@@ -1,17 +1,19 @@
 // Decides what a due record becomes: a record of its target, or a dead letter.
-import { gzipSync } from 'node:zlib'
 import { undeliverableTopic } from '@millrace/base'
 import { partitionOfKey, type ProducerRecord } from '@millrace/client'
-import { type BatchRecord, readScheduled, type ScheduledRecord } from '@millrace/records'
+import {
+  type BatchRecord,
+  compress,
+  type DeliveryLimits,
+  deliveryProblem,
+  readScheduled,
+  type ScheduledRecord,
+} from '@millrace/records'
 import { contentBytes } from './payloads.ts'
 
 /** Which records a target accepts. */
-export interface TargetLimits {
-  readonly partitions: number
-  readonly isCompacted: boolean
+export interface TargetLimits extends DeliveryLimits {
   readonly maxMessageBytes: number
-  readonly timestampBeforeMaxMs: number
-  readonly timestampAfterMaxMs: number
 }
 
 export interface RoutingContext {
@@ -26,8 +28,8 @@ export interface RoutingContext {
 export interface Routed {
   readonly record: ProducerRecord
   readonly isDeadLetter: boolean
-  /** Whether it may fit into its topic only with compression. */
-  readonly isLarge: boolean
+  /** The compression with which it fits into its topic. */
+  readonly codec: 'none' | 'gzip' | 'zstd'
   /** Whether the application has chosen its timestamp. */
   readonly hasOwnTimestamp: boolean
 }
@@ -49,8 +51,12 @@ export function route(waiting: BatchRecord, context: RoutingContext, rejection: 
   const scheduled = readScheduled(waiting)
   if (typeof scheduled === 'string') return deadLetter({ ...waiting, key: null }, waiting, context, scheduled)
   if (limits === null) return deadLetter(scheduled, waiting, context, `topic ${target} does not exist`)
-  const problem = rejection ?? expectedRejection(scheduled, limits, nowMs)
+  const problem = rejection ?? deliveryProblem(scheduled, limits, nowMs)
   if (problem !== null) return deadLetter(scheduled, waiting, context, problem)
+  const { maxMessageBytes } = limits
+  const codec = fittingCodec(scheduled, maxMessageBytes)
+  if (codec === null)
+    return deadLetter(scheduled, waiting, context, `the record is larger than max.message.bytes (${maxMessageBytes})`)
   const { key, value, headers, timestamp, partitioner } = scheduled
   const partition =
     scheduled.partition ?? (key === null ? context.anyPartition : partitionOfKey(key, limits.partitions, partitioner))
@@ -64,26 +70,20 @@ export function route(waiting: BatchRecord, context: RoutingContext, rejection: 
       partition,
     },
     isDeadLetter: false,
-    isLarge: isLarge(scheduled, limits),
+    codec,
     hasOwnTimestamp: timestamp !== null,
   }
 }
 
-function isLarge(record: ScheduledRecord, { maxMessageBytes }: TargetLimits): boolean {
-  return contentBytes(record) + HEADER_OVERHEAD_BYTES * record.headers.length + 2 * OVERHEAD_BYTES > maxMessageBytes
-}
-
-function expectedRejection(record: ScheduledRecord, limits: TargetLimits, nowMs: number): string | null {
-  const { key, value, headers, partition, timestamp } = record
-  if (key === null && limits.isCompacted) return 'the topic is compacted, and the record has no key'
-  if (partition !== null && partition >= limits.partitions) return `the topic has no partition ${partition}`
-  const ageMs = nowMs - (timestamp ?? nowMs)
-  if (ageMs > limits.timestampBeforeMaxMs) return 'its timestamp is older than message.timestamp.before.max.ms allows'
-  if (-ageMs > limits.timestampAfterMaxMs) return 'its timestamp is later than message.timestamp.after.max.ms allows'
-  if (contentBytes(record) + OVERHEAD_BYTES <= limits.maxMessageBytes) return null
-  const parts = [key, value, ...headers.map((header) => header.value)].filter((part) => part !== null)
-  if (gzipSync(Buffer.concat(parts)).length + OVERHEAD_BYTES <= limits.maxMessageBytes) return null
-  return `the record is larger than max.message.bytes (${limits.maxMessageBytes})`
+/** Every client can read gzip, but its small window misses repetitions that the producer's codec may have found. */
+function fittingCodec(record: ScheduledRecord, maxBytes: number): Routed['codec'] | null {
+  const { key, value, headers } = record
+  const leastBytes = contentBytes(record) + OVERHEAD_BYTES
+  if (leastBytes + HEADER_OVERHEAD_BYTES * headers.length + OVERHEAD_BYTES <= maxBytes) return 'none'
+  const content = Buffer.concat([key, value, ...headers.map((header) => header.value)].filter((part) => part !== null))
+  const codec = (['gzip', 'zstd'] as const).find((name) => compress(name, content).length + OVERHEAD_BYTES <= maxBytes)
+  // Compression makes random bytes larger.
+  return codec ?? (leastBytes <= maxBytes ? 'none' : null)
 }
 
 // oxlint-disable-next-line max-params -- each call names the content, its source and the reason.
@@ -110,5 +110,5 @@ function deadLetter(
   const added = Object.entries(failure).map(([name, text]) => ({ key: ERROR_PREFIX + name, value: String(text) }))
   const own = headers.filter((header) => !header.key.startsWith(ERROR_PREFIX))
   const record = { topic: undeliverableTopic(target), key, value, headers: [...own, ...added], timestamp: nowMs }
-  return { record, isDeadLetter: true, isLarge: false, hasOwnTimestamp: false }
+  return { record, isDeadLetter: true, codec: 'none', hasOwnTimestamp: false }
 }

@@ -5,13 +5,12 @@ import {
   scheduleTarget,
   scheduleTargetProblem,
   scheduleTopic,
-  scheduleTopicConfigs,
 } from '@millrace/base'
 import type { Acl, Client, TopicMetadata, WorkGroup, WorkPart } from '@millrace/client'
 import { Condition } from './clock.ts'
 import { scheduleAclProblem } from './schedule-acls.ts'
 import { type SchedulerDeps, TopicScheduler } from './topic-scheduler.ts'
-import { describeTarget, ensureTopic } from './topics.ts'
+import { ensureCompanion } from './topics.ts'
 
 /** What a scheduler outside of the nodes needs. */
 export interface StandaloneDeps extends SchedulerDeps {
@@ -216,18 +215,9 @@ function refuseIfHosted({ name, internal }: TopicMetadata): void {
 }
 
 async function createScheduleTopic(client: Client, target: string): Promise<TopicMetadata> {
-  const found = await describeTarget(client, target)
-  if (found === null) throw new Error('the topic does not exist')
-  const name = scheduleTopic(target)
-  // A partition has additional replicas while it is reassigned.
-  const replicationFactor = Math.min(...new Set(found.metadata.partitions.map(({ replicas }) => replicas.length)))
   // A broker of Apache Kafka that was down for longer than this can serve records whose tombstones it has missed.
-  const configs = {
-    ...scheduleTopicConfigs(found.limits.maxMessageBytes),
-    'delete.retention.ms': String(7 * 86_400_000),
-  }
-  await ensureTopic(client, { name, partitions: 1, replicationFactor, configs })
-  const created = await client.metadata(name, { refresh: true })
+  const overrides = { 'delete.retention.ms': String(7 * 86_400_000) }
+  const created = await ensureCompanion(client, scheduleTopic(target), { from: target, overrides })
   refuseIfHosted(created)
   return created
 }
@@ -235,7 +225,9 @@ async function createScheduleTopic(client: Client, target: string): Promise<Topi
 /** Retention would delete waiting records, and only partition 0 is read. */
 async function checkScheduleTopic({ admin }: Client, { name, partitions }: TopicMetadata): Promise<void> {
   if (partitions.length !== 1)
-    throw new Error(`${name} has ${partitions.length} partitions instead of one; delete it, and it is created again`)
+    throw new Error(
+      `${name} has ${partitions.length} partitions instead of one; save its records, then delete it, and it is created again`,
+    )
   const policy = (await admin.topicConfigs(name)).find((entry) => entry.name === 'cleanup.policy')?.value
   if (policy?.trim() !== 'compact')
     throw new Error(

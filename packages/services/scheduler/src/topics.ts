@@ -1,10 +1,8 @@
 // What the scheduler asks and changes about topics.
-import { ErrorCode, scheduleTopic, undeliverableTopic } from '@millrace/base'
-import { type Client, KafkaError, type NewTopic, type TopicMetadata } from '@millrace/client'
+import { companionConfigs, ErrorCode, scheduleTopic, undeliverableTopic } from '@millrace/base'
+import { type Client, KafkaError, type TopicMetadata } from '@millrace/client'
+import { inheritedReplicationFactor, withOriginalReplicas } from '@millrace/client/internal'
 import type { TargetLimits } from './routing.ts'
-
-/** A dead letter that did not fit would block all later records, and a producer cannot send a much larger one. */
-const DEAD_LETTER_BYTES = 100 << 20
 
 export interface Target {
   readonly metadata: TopicMetadata
@@ -24,33 +22,47 @@ export async function describeTarget(client: Client, topic: string): Promise<Tar
   const limits = {
     partitions: metadata.partitions.length,
     isCompacted: configs.get('cleanup.policy')?.includes('compact') === true,
-    maxMessageBytes: limit('max.message.bytes'),
+    maxMessageBytes: Math.min(limit('max.message.bytes'), limit('segment.bytes')),
     timestampBeforeMaxMs: checksTimestamps ? limit('message.timestamp.before.max.ms') : Infinity,
     timestampAfterMaxMs: checksTimestamps ? limit('message.timestamp.after.max.ms') : Infinity,
   }
   const minInSync = Number(configs.get('min.insync.replicas') ?? 1)
-  const unwritable = metadata.partitions
-    .filter(({ leader, isr, replicas }) => leader < 0 || isr.length < Math.min(minInSync, replicas.length))
-    .map(({ partition }) => partition)
-  return { metadata, limits, unwritable: new Set(unwritable) }
+  const unwritable = ({ partitions }: TopicMetadata): readonly number[] =>
+    partitions
+      .filter(({ leader, isr, replicas }) => leader < 0 || isr.length < Math.min(minInSync, replicas.length))
+      .map(({ partition }) => partition)
+  const [original = metadata] =
+    unwritable(metadata).length > 0 ? await withOriginalReplicas(client.admin, [metadata]) : []
+  return { metadata, limits, unwritable: new Set(unwritable(original)) }
 }
 
-/** Creates a topic unless it exists. Only a missing topic needs the permission to create it. */
-export async function ensureTopic({ admin }: Client, topic: NewTopic): Promise<void> {
-  if ((await unlessCode(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, admin.describeTopic(topic.name))) === null)
+/**
+ * Creates a companion that inherits from the topic `from`, unless it exists. It uses no cached metadata, because an
+ * operator may delete the companion. Only a missing one needs the permission to create it.
+ */
+export async function ensureCompanion(
+  client: Client,
+  name: string,
+  { from, overrides }: { readonly from: string; readonly overrides?: Readonly<Record<string, string>> },
+): Promise<TopicMetadata> {
+  const { admin } = client
+  if ((await unlessCode(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, admin.describeTopic(name))) === null) {
+    const entries = new Map((await admin.topicConfigs(from)).map((entry) => [entry.name, entry]))
+    const minInSync = entries.get('min.insync.replicas')
+    const inherited = companionConfigs(name, {
+      maxMessageBytes: Number(entries.get('max.message.bytes')?.value ?? Infinity),
+      minInSync: minInSync?.source === 'topic' ? (minInSync.value ?? undefined) : undefined,
+    })
+    const replicationFactor = await inheritedReplicationFactor(admin, await admin.describeTopic(from))
+    const topic = { name, partitions: 1, replicationFactor, configs: { ...inherited, ...overrides } }
     await unlessCode(ErrorCode.TOPIC_ALREADY_EXISTS, admin.createTopic(topic))
+  }
+  return client.metadata(name, { refresh: true })
 }
 
-/** Creates the dead letter topic of a target, with as many replicas as its schedule topic has now. It uses no cached metadata, because an operator may delete the topic. */
+/** The dead letter topic inherits from the schedule, because on Apache Kafka that can outlive its target. */
 export async function ensureDeadLetterTopic(client: Client, target: string): Promise<void> {
-  const schedule = await client.admin.describeTopic(scheduleTopic(target))
-  await ensureTopic(client, {
-    name: undeliverableTopic(target),
-    partitions: 1,
-    replicationFactor: schedule.partitions[0]?.replicas.length ?? 1,
-    configs: { 'cleanup.policy': 'delete', 'max.message.bytes': String(DEAD_LETTER_BYTES) },
-  })
-  await client.metadata(undeliverableTopic(target), { refresh: true })
+  await ensureCompanion(client, undeliverableTopic(target), { from: scheduleTopic(target) })
 }
 
 async function unlessCode<T>(code: ErrorCode, request: Promise<T>): Promise<T | null> {

@@ -65,7 +65,7 @@ export function producedPartitions({ topicData }: ProduceRequest): readonly Requ
  * librdkafka sends its software name, and Java sends -1 as the leader epoch.
  */
 function isFromKafkajs({ version, connection }: Exchange<ProduceResponse>, batch: Uint8Array): boolean {
-  return version === KAFKAJS_VERSION && !connection.namesSoftware && leaderEpoch(batch, 0) === 0
+  return version === KAFKAJS_VERSION && connection.software === 'unnamed' && leaderEpoch(batch, 0) === 0
 }
 
 /** A topic of the request. The next `count` partitions belong to it. */

@@ -1,6 +1,7 @@
 import {
   ErrorCode,
   isListedAsInternal,
+  isUnlisted,
   LIMITS,
   scheduleTarget,
   topicNameProblem,
@@ -224,8 +225,7 @@ class MetadataBuilder {
   /** Each requested topic once, or the response for one that does not exist. */
   private *topics(): Generator<TopicImage | TopicResponse> {
     const named = namedTopics(this.request, this.exchange.version)
-    // A copy, because a topic that is recreated between two steps must not be listed twice.
-    if (named === null) yield* Array.from(this.image.topics.values())
+    if (named === null) yield* this.listedTopics()
     const seen = new Set<string>()
     for (const one of named ?? []) {
       const key = isById(one) ? `/${one.topicId}` : (one.name ?? '')
@@ -233,6 +233,15 @@ class MetadataBuilder {
       seen.add(key)
       yield findTopic(this.image, one) ?? this.missingTopic(one)
     }
+  }
+
+  /**
+   * Other clients match their patterns against this list, even against internal topics. Millrace's client does not, and
+   * its tools need all topics to migrate or drain. The result is a copy, so a recreated topic is not listed twice.
+   */
+  private listedTopics(): readonly TopicImage[] {
+    const all = Array.from(this.image.topics.values())
+    return this.exchange.connection.software === 'millrace' ? all : all.filter(({ name }) => !isUnlisted(name))
   }
 
   private missingTopic(requested: RequestedTopic): TopicResponse {

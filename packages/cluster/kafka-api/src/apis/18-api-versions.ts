@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { CLIENT_SOFTWARE, ErrorCode } from '@millrace/base'
 import { featureLevel, FEATURES } from '@millrace/metadata'
 import type { ApiVersionsRequest, ApiVersionsResponse } from '@millrace/protocol'
 import type { Exchange } from '../connections/exchange.ts'
@@ -20,7 +20,7 @@ export function apiVersions(
   deps: HandlerDeps,
 ): void {
   const hasFeatures = exchange.version >= FEATURES_SINCE
-  exchange.connection.namesSoftware ||= hasFeatures
+  if (hasFeatures) exchange.connection.software = request.clientSoftwareName === CLIENT_SOFTWARE ? 'millrace' : 'other'
   const isValid = !hasFeatures || hasValidNames(request)
   const features = hasFeatures && isValid ? FEATURES : []
   exchange.respond({

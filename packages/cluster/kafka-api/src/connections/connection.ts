@@ -43,7 +43,7 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
   readonly remote: string
   caller: Caller
   sasl: SaslSession | null = null
-  namesSoftware = false
+  software: ClientConnection['software'] = 'unnamed'
   usage: ClientUsage | null = null
   traffic: ClientTraffic | null = null
   lastActiveUs: number

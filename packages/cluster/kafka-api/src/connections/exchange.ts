@@ -60,8 +60,8 @@ export interface ClientConnection {
   caller: Caller
   /** Null on a listener without SASL. */
   readonly sasl: SaslHandler | null
-  /** The client has sent the name of its software (KIP-511). */
-  namesSoftware: boolean
+  /** The software that the client has named (KIP-511). */
+  software: 'unnamed' | 'millrace' | 'other'
   /** The client's quota usage; null while there are no quotas. */
   usage: ClientUsage | null
   /** What the client has read and written; null before its first request. */

@@ -1,13 +1,13 @@
 import { originalReplicas } from '@millrace/metadata'
 import { mirrorSource } from '@millrace/settings'
 import {
+  companionConfigs,
   ErrorCode,
   errorName,
   isInternalTopic,
   RateLimitedLog,
   scheduleTarget,
   scheduleTargetProblem,
-  scheduleTopicConfigs,
 } from '@millrace/base'
 import {
   CreateTopicsApi,
@@ -108,10 +108,8 @@ export class TopicCreation {
     const { image } = this.broker
     const first = image.topicByName(target)?.partitions[0]
     const minInSync = image.configs({ kind: 'topic', name: target }).get('min.insync.replicas')
-    const configs = {
-      ...scheduleTopicConfigs(this.settings.topic(target).config.maxMessageBytes),
-      ...(minInSync !== undefined && { 'min.insync.replicas': minInSync }),
-    }
+    const { maxMessageBytes } = this.settings.topic(target).config
+    const configs = companionConfigs(name, { maxMessageBytes, minInSync })
     return {
       name,
       numPartitions: 1,

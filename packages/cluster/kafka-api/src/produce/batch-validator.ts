@@ -139,28 +139,33 @@ export class BatchValidator {
       partition.fail(result.error, result.message, result.recordErrors ?? null)
       return false
     }
-    if (!this.checkSchedule(produced, records)) return false
+    const destination = this.checkSchedule(produced, records)
+    if (destination === null) return false
     // Kafka corrects the header too, because the time index is built from it.
     if (topic.limits.timestampType === 'CreateTime' && maxTimestamp(batch, 0) !== result.maxTimestamp)
       setMaxTimestamp(batch, 0, result.maxTimestamp)
     const current = codec(batch, 0) ?? 'none'
-    const stored = storedCodec(topic, current)
-    if (stored !== current) return this.recompress(produced, records, stored)
+    const stored = storedCodec(destination, current)
+    if (stored !== current) return this.recompress({ ...produced, topic: destination }, records, stored)
     accept(partition, batch, topic)
     return false
   }
 
-  /** Returns false if the partition has failed. */
-  private checkSchedule({ partition, batch }: ProducedBatch, records: Uint8Array): boolean {
+  /**
+   * Returns the topic whose codec and size limit apply, or null if the partition has failed. Scheduled records are
+   * stored as their target would store them, which shows at the send whether they will fit.
+   */
+  private checkSchedule({ partition, batch, topic }: ProducedBatch, records: Uint8Array): TopicSettings | null {
     const target = scheduleTarget(partition.topic)
-    if (target === null) return true
+    if (target === null) return topic
     const result = checkScheduledRecords(
       this.deps,
       { target, partition, bytes: batch.length },
       new RecordReader(batch, 0, records),
     )
-    if ('message' in result) partition.fail(result.error, result.message, result.recordErrors ?? null)
-    return result.error === ErrorCode.NONE
+    if (!('message' in result)) return result.hasValues ? this.deps.settings.topic(target) : topic
+    partition.fail(result.error, result.message, result.recordErrors ?? null)
+    return null
   }
 
   /** Returns true if this continues on another thread. */

@@ -17,29 +17,42 @@ export function checkScheduledRecords(
   { broker, settings, isScheduleFull }: HandlerDeps,
   { target, partition, bytes }: ScheduledBatch,
   records: RecordReader,
-): BatchVerdict {
+): BatchVerdict & { readonly hasValues?: boolean } {
   const { image, world } = broker
-  const limits = { nowMs: world.clock.wallMs(), partitions: image.topicByName(target)?.partitions.length ?? 0 }
+  const ofTarget = settings.topic(target).limits
+  const { timestampBeforeMaxMs, timestampAfterMaxMs, maxMessageBytes, segmentBytes } = ofTarget
+  const limits = {
+    nowMs: world.clock.wallMs(),
+    partitions: image.topicByName(target)?.partitions.length ?? 0,
+    isCompacted: ofTarget.compacted,
+    ...(ofTarget.timestampType === 'CreateTime' && { timestampBeforeMaxMs, timestampAfterMaxMs }),
+  }
   const ofTopic =
     scheduleTargetProblem(target) ??
     (limits.partitions === 0 ? 'it does not exist' : null) ??
     layoutProblem(partition, image.configs({ kind: 'topic', name: partition.topic }).get('cleanup.policy'))
-  const { maxMessageBytes } = settings.topic(target).limits
+  const maxBatchBytes = Math.min(maxMessageBytes, segmentBytes)
+  // The scheduler compresses only the records that do not fit otherwise.
+  const maxRecordBytes = Math.max(maxBatchBytes, ofTarget.maxDecompressedMessageBytes ?? Infinity)
+  let hasValues = false
   const isFull = isScheduleFull(target)
   const recordErrors: RecordError[] = []
   for (let index = 0; recordErrors.length < MAX_RECORD_ERRORS && records.next(); index++) {
     if (records.value === null && partition.index === 0) continue
+    hasValues = true
     // Producers split such a batch, until a record that is too large is alone.
-    if (bytes > maxMessageBytes) {
-      const message = `the batch has ${bytes} bytes, more than max.message.bytes of topic ${target} (${maxMessageBytes})`
+    if (bytes > maxBatchBytes) {
+      const setting = maxBatchBytes === maxMessageBytes ? 'max.message.bytes' : 'segment.bytes'
+      const message = `the batch has ${bytes} bytes, more than ${setting} of topic ${target} (${maxBatchBytes})`
       return { error: ErrorCode.MESSAGE_TOO_LARGE, message }
     }
-    const problem = ofTopic ?? (isFull ? FULL : scheduleProblem(records, limits))
+    const ofSize = records.bodyBytes > maxRecordBytes ? 'the record exceeds max.decompressed.message.bytes' : null
+    const problem = ofTopic ?? ofSize ?? (isFull ? FULL : scheduleProblem(records, limits))
     if (problem !== null) recordErrors.push({ index, message: `cannot schedule for topic ${target}: ${problem}` })
   }
   const [first] = recordErrors
   return first === undefined
-    ? { error: ErrorCode.NONE }
+    ? { error: ErrorCode.NONE, hasValues }
     : { error: ErrorCode.INVALID_RECORD, message: first.message, recordErrors }
 }
 

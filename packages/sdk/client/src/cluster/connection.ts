@@ -1,4 +1,4 @@
-import { type Address, formatAddress, ErrorCode, isRetriable, VERSION } from '@millrace/base'
+import { type Address, CLIENT_SOFTWARE, ErrorCode, formatAddress, isRetriable, VERSION } from '@millrace/base'
 import {
   type Api,
   ApiVersionsApi,
@@ -43,7 +43,7 @@ export type Versioned<Q> = Q | ((version: number) => Q)
 export const PROMPT_MS = 5_000
 
 /** How the client identifies itself to brokers. */
-export const SOFTWARE = { clientSoftwareName: 'millrace-ts', clientSoftwareVersion: VERSION }
+export const SOFTWARE = { clientSoftwareName: CLIENT_SOFTWARE, clientSoftwareVersion: VERSION }
 
 /**
  * A connection to a broker. It starts with an ApiVersions request and, if needed, SASL authentication. Responses arrive in the order in which the requests

@@ -4,6 +4,7 @@
 // A record holds one page of bits. Its key is TOPIC_ID/PARTITION/PAGE. Its value is the number of pages that the topic id has so far, as 4 bytes, and
 // then the bits. The number reveals pages that were deleted.
 import { ErrorCode, getOrInsert, MillraceError, progressTopic, ZERO_UUID } from '@millrace/base'
+import { inheritedReplicationFactor } from '../admin/original-replicas.ts'
 import { type TopicOrigin, topicOrigin } from '../admin/topic-origin.ts'
 import type { TopicMetadata } from '../cluster/metadata-cache.ts'
 import type { ProducerRecord } from '../records/record.ts'
@@ -103,8 +104,8 @@ export class SentOffsets {
   async create({ validateOnly = false } = {}): Promise<boolean> {
     if (this.exists) return false
     const { client, options } = this.call
-    // The default is often one replica, and an empty replacement of its disk would look as if nothing was sent. A partition that is moving has extra ones.
-    const replicationFactor = Math.min(...this.source.partitions.map(({ replicas }) => replicas.length))
+    // The default is often one replica, and an empty replacement of its disk would look as if nothing was sent.
+    const replicationFactor = await inheritedReplicationFactor(client.admin, this.source)
     const copies = replicationFactor > 1 ? { replicationFactor } : {}
     const topic = { name: this.name, partitions: 1, ...copies, configs: { 'cleanup.policy': 'compact' } }
     const creating = client.admin.createTopic(topic, { ...options, validateOnly })

@@ -1,3 +1,4 @@
+import { isDeliveryTopic } from '@millrace/base'
 import { describeGroups } from '../admin/groups.ts'
 import type { GroupDescription } from '../admin/types.ts'
 import { type KafkaContext, Session } from '../session.ts'
@@ -64,7 +65,9 @@ export function createConsumer(context: KafkaContext, given: ConsumerConfig): Co
 }
 
 async function expandPatterns(cluster: Cluster, wanted: readonly (string | RegExp)[]): Promise<string[]> {
-  const names = (await cluster.metadata()).topicMetadata.map(({ topic }) => topic)
+  const names = (await cluster.metadata()).topicMetadata
+    .map(({ topic }) => topic)
+    .filter((name) => !isDeliveryTopic(name))
   // Unlike `test`, `search` ignores the state of a global expression.
   return wanted.flatMap((one) => (typeof one === 'string' ? one : names.filter((name) => name.search(one) >= 0)))
 }

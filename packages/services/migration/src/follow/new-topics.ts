@@ -1,5 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { KafkaError, type TopicMetadata } from '@millrace/client'
+import { withOriginalReplicas } from '@millrace/client/internal'
 import type { Clusters } from '../clusters.ts'
 import { readClusterId } from '../move/identity.ts'
 import { withSettings } from '../move/moved-topics.ts'
@@ -40,7 +41,7 @@ async function create(
   if (pairs.length === 0) return new Map()
   const byName = Map.groupBy(pairs, ({ name }) => name)
   const wanted = theirs.filter(({ name }) => byName.has(name))
-  const copies = (await withSettings(source, wanted)).flatMap((topic) =>
+  const copies = (await withSettings(source, await withOriginalReplicas(source.admin, wanted))).flatMap((topic) =>
     (byName.get(topic.name) ?? []).map(({ counterpart }) => ({ topic, name: counterpart })),
   )
   return createCopies(target, copies, await readClusterId(source))

@@ -1,4 +1,5 @@
 import type { Client } from '@millrace/client'
+import { withOriginalReplicas } from '@millrace/client/internal'
 import { deniedTopics } from '../authorization.ts'
 import { isCopyable, type TopicWithSettings, withSettings } from './moved-topics.ts'
 import { withRelated } from './related-topics.ts'
@@ -40,7 +41,12 @@ export async function chooseTopics(source: Client, patterns: readonly string[]):
   )
   const topics = new Set(await withRelated(source, { all, chosen }))
   const leftOut = left.filter((topic) => !topics.has(topic)).map(({ name }) => name)
-  return { topics: await withSettings(source, [...topics]), unknown, denied, leftOut }
+  return {
+    topics: await withSettings(source, await withOriginalReplicas(source.admin, [...topics])),
+    unknown,
+    denied,
+    leftOut,
+  }
 }
 
 /** The topics whose names match one of the patterns, such as `orders` or `orders*`. Without patterns all. */

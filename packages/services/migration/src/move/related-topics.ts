@@ -1,29 +1,13 @@
-// The topics of delayed delivery move with the topic or the group that they belong to.
-import { isRetryTopic, scheduleTarget, scheduleTopic, undeliverableTopic } from '@millrace/base'
+// Companions move with the topic or the group that they belong to.
+import { companionFor, isRetryTopic, ownerOf } from '@millrace/base'
 import { type Client, retryTopic } from '@millrace/client'
 import { outcomes } from '../clusters.ts'
 import { copyableGroups, findShareGroups } from '../follow/groups.ts'
 
-const UNDELIVERABLE = undeliverableTopic('')
-/** The suffix of the topic that records which dead letters were sent back. */
-const SENT_BACK = '.sent-back'
-
-/** The topic whose waiting or undeliverable records this one has; null for any other topic. */
-export function parentTopic(name: string): string | null {
-  if (!name.startsWith(UNDELIVERABLE)) return scheduleTarget(name)
-  return name.slice(UNDELIVERABLE.length, name.endsWith(SENT_BACK) ? -SENT_BACK.length : undefined)
-}
-
-/** The name that a topic with a parent gets if the parent has another name. */
-export function nameWithParent(name: string, parent: string): string {
-  if (scheduleTarget(name) !== null) return scheduleTopic(parent)
-  return undeliverableTopic(parent) + (name.endsWith(SENT_BACK) ? SENT_BACK : '')
-}
-
 /** The name of a topic's copy. A retry topic gets no prefix, because its group gets none. */
 export function copyName(name: string, prefix: string): string {
-  const parent = parentTopic(name)
-  if (parent !== null) return nameWithParent(name, copyName(parent, prefix))
+  const parent = ownerOf(name)
+  if (parent !== null) return companionFor(name, copyName(parent, prefix))
   return isRetryTopic(name) ? name : prefix + name
 }
 
@@ -60,7 +44,7 @@ export async function withRelated<T extends Named>(
   { all, chosen }: { readonly all: readonly T[]; readonly chosen: readonly T[] },
   nameThere: (topic: T) => string = ({ name }) => name,
 ): Promise<readonly T[]> {
-  const root = (name: string): string => parentTopic(name) ?? name
+  const root = (name: string): string => ownerOf(name) ?? name
   const roots = new Set(chosen.map(({ name }) => root(name)))
   const others = all.map(({ name }) => name).filter((name) => !roots.has(name))
   for (const name of await findRetryTopics(client, others, chosen.map(nameThere).map(root))) roots.add(name)
@@ -79,7 +63,7 @@ export function childTopics(
   topics: ReadonlyMap<string, readonly string[]>,
 ): readonly TopicPair[] {
   return names.flatMap((name) =>
-    (topics.get(parentTopic(name) ?? '') ?? []).map((parent) => ({ name, counterpart: nameWithParent(name, parent) })),
+    (topics.get(ownerOf(name) ?? '') ?? []).map((parent) => ({ name, counterpart: companionFor(name, parent) })),
   )
 }
 

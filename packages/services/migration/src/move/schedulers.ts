@@ -1,11 +1,11 @@
 // A record that waits in a schedule must be delivered by exactly one cluster. The nodes deliver nothing while a topic or its schedule is a mirror. These
 // checks cover the other side.
-import { isRetryTopic, scheduleTarget } from '@millrace/base'
+import { isRetryTopic, ownerOf, scheduleTarget } from '@millrace/base'
 import { type Client, retryTopic } from '@millrace/client'
 import { parseBoolean } from '@millrace/settings'
 import type { PartitionEnds } from './ends.ts'
 import { type MovedTopic, movedTopics, toValueMap } from './moved-topics.ts'
-import { parentTopic, relatedPairs } from './related-topics.ts'
+import { relatedPairs } from './related-topics.ts'
 import { hasMembers } from './status.ts'
 
 const ENABLE = 'scheduler.enable'
@@ -80,7 +80,7 @@ export async function findUncopied(
   const problems: string[] = []
   for (const { name, counterpart } of pairs) {
     if (moved.get(counterpart)?.isPromoted === true) continue
-    const taken = [parentTopic(counterpart) ?? counterpart, counterpart].find(isLocal)
+    const taken = [ownerOf(counterpart) ?? counterpart, counterpart].find(isLocal)
     if (taken === undefined)
       problems.push(`${name} is new at the source, and gets its copy within a minute: run this again then`)
     else if (await hasPendingRecords(source, name))

@@ -1,4 +1,4 @@
-import { isRetryTopic, MillraceError, ZERO_UUID } from '@millrace/base'
+import { isRetryTopic, MillraceError, ownerOf, ZERO_UUID } from '@millrace/base'
 import type { Client, NewTopic } from '@millrace/client'
 import { firstProducerId, mirrorSourceText } from '@millrace/settings'
 import { outcomes } from '../clusters.ts'
@@ -6,7 +6,7 @@ import { translate } from '../follow/topic-settings.ts'
 import { chooseTopics } from './choose-topics.ts'
 import { brokerSettings, readClusterId, isUnknownSetting, otherCluster, otherSource, SAME_CLUSTER } from './identity.ts'
 import { type MovedTopic, movedTopics, SOURCE_CLUSTER, type TopicWithSettings, toValueMap } from './moved-topics.ts'
-import { copyName, parentTopic } from './related-topics.ts'
+import { copyName } from './related-topics.ts'
 
 export interface StartOptions {
   /** Names or patterns such as `orders*`; none for all topics. */
@@ -85,21 +85,21 @@ async function createWithParents(
 ): Promise<ReadonlyMap<string, Error>> {
   const origins = new Map(all.map(({ name, topic }) => [name, topic]))
   const { parents = [], children = [] } = Object.groupBy(missing, ({ name }) =>
-    origins.has(parentTopic(name) ?? '') ? 'children' : 'parents',
+    origins.has(ownerOf(name) ?? '') ? 'children' : 'parents',
   )
   const failures = await createCopies(target, parents, clusterId)
   if (children.length === 0) return failures
   const copies = new Map((await movedTopics(target)).map((one) => [one.name, one]))
   const created = new Set(parents.map(({ name }) => name).filter((name) => !failures.has(name)))
   const { ready = [], blocked = [] } = Object.groupBy(children, ({ name }) => {
-    const parent = parentTopic(name) as string
+    const parent = ownerOf(name) as string
     const isCopy =
       created.has(parent) || isCopyOf(copies.get(parent), origins.get(parent) as TopicWithSettings, clusterId)
     return isCopy ? 'ready' : 'blocked'
   })
   return new Map([
     ...failures,
-    ...blocked.map(({ name }) => [name, new Error(`it belongs to ${parentTopic(name)}, which is not copied`)] as const),
+    ...blocked.map(({ name }) => [name, new Error(`it belongs to ${ownerOf(name)}, which is not copied`)] as const),
     ...(await createCopies(target, ready, clusterId)),
   ])
 }

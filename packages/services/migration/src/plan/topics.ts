@@ -1,4 +1,4 @@
-import { isDeliveryTopic, isRetryTopic, scheduleTarget, ZERO_UUID } from '@millrace/base'
+import { isDeliveryTopic, isRetryTopic, ownerOf, scheduleTarget, ZERO_UUID } from '@millrace/base'
 import type { Acl, BatchPosition, BatchReader, Client } from '@millrace/client'
 import { MALFORMED, wholeBatchBytes } from '@millrace/records'
 import { parseBoolean, type Properties } from '@millrace/settings'
@@ -6,7 +6,7 @@ import { deniedTopics } from '../authorization.ts'
 import { type Translated, translate } from '../follow/topic-settings.ts'
 import type { ChosenTopics } from '../move/choose-topics.ts'
 import { movedTopics, type TopicWithSettings, toValueMap } from '../move/moved-topics.ts'
-import { copyName, parentTopic } from '../move/related-topics.ts'
+import { copyName } from '../move/related-topics.ts'
 import { isCopyOf, type StartOptions } from '../move/start.ts'
 import { noteForNames, attentionNote, blockingNote, type PlanNote } from './notes.ts'
 
@@ -57,7 +57,7 @@ export async function takenNames(
     return own.has(name) && !isCopyOf(copies.get(name), one, clusterId) ? name : []
   })
   const { retries = [], others = [] } = Object.groupBy(taken, (name) =>
-    isRetryTopic(parentTopic(name) ?? name) ? 'retries' : 'others',
+    isRetryTopic(ownerOf(name) ?? name) ? 'retries' : 'others',
   )
   return [
     ...noteForNames(others, (list) =>
@@ -87,13 +87,11 @@ export async function checkDelayedDelivery(
     (name) => !names.has(name) && (isRetryTopic(name) || names.has(scheduleTarget(name) ?? '')),
   )
   return [
-    ...noteForNames(
-      [...names].filter((name) => isDeliveryTopic(name) || parentTopic(name) !== null),
-      (list) =>
-        attentionNote(
-          `These topics of delayed delivery are copied and promoted with their topics and groups: ${list}.`,
-          'Stop the scheduler of the source before the promotion.',
-        ),
+    ...noteForNames([...names].filter(isDeliveryTopic), (list) =>
+      attentionNote(
+        `These topics of delayed delivery are copied and promoted with their topics and groups: ${list}.`,
+        'Stop the scheduler of the source before the promotion.',
+      ),
     ),
     ...noteForNames([...(await deniedTopics(source, unlisted)).keys()], (list) =>
       attentionNote(

@@ -21,12 +21,12 @@ export const SCHEDULE_BUGS: readonly PlantedBug[] = [
   bug('the tombstones of delivered records are outside the transaction', [
     DISPATCHER,
     'await claim(transaction, this.log,',
-    'await claim(this.deps.client.producer(CLAIM_PRODUCER), this.log,',
+    'await claim(this.deps.client.producer({ lingerMs: 0, batchBytes: 512 << 10, deliveryTimeoutMs: 10_000 }), this.log,',
   ]),
   bug('scheduled records are delivered outside the transaction', [
     DISPATCHER,
     'transaction.sendAll(records, { compression })',
-    'this.deps.client.producer(CLAIM_PRODUCER).sendAll(records, { compression })',
+    'this.deps.client.producer({ lingerMs: 0, batchBytes: 512 << 10, deliveryTimeoutMs: 10_000 }).sendAll(records, { compression })',
   ]),
   // The scheduler relies on this default, and the reader of the checks does not.
   bug('a schedule topic is read uncommitted', [

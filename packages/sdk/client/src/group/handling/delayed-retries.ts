@@ -1,4 +1,4 @@
-import { ErrorCode, MillraceError, scheduleTopic } from '@millrace/base'
+import { ErrorCode, fixedConfigs, MillraceError, scheduleTopic } from '@millrace/base'
 import { AdminCalls } from '../../admin/calls.ts'
 import { unwrapOne } from '../../admin/outcomes.ts'
 import { createTopics } from '../../admin/topics.ts'
@@ -24,6 +24,9 @@ export interface RetryDeps {
 
 /** The errors that are about the record, so that another attempt to schedule it would fail, too. */
 const TOO_LARGE: ReadonlySet<unknown> = new Set([ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE])
+
+const COLLISION_FIX =
+  'On this cluster, groups whose names differ only in "." and "_" cannot both have a retry topic. Use retry.attempts in one of them.'
 
 /** Schedules failed records for the retry topic of a group, which only that group reads. Nothing is held while they wait. */
 export class DelayedRetries {
@@ -117,10 +120,14 @@ export class DelayedRetries {
     const pool = new ConnectionPool(cluster.options)
     try {
       unwrapOne(
-        await new AdminCalls(cluster, pool).run({ signal }, (call) => createTopics(call, [{ name: this.topic }])),
+        await new AdminCalls(cluster, pool).run({ signal }, (call) =>
+          createTopics(call, [{ name: this.topic, configs: fixedConfigs(this.topic) }]),
+        ),
       )
     } catch (error) {
-      if (!(error instanceof KafkaError && error.code === ErrorCode.TOPIC_ALREADY_EXISTS)) throw error
+      if (!(error instanceof KafkaError)) throw error
+      if (error.code === ErrorCode.INVALID_TOPIC_EXCEPTION) throw Object.assign(error, { fix: COLLISION_FIX })
+      if (error.code !== ErrorCode.TOPIC_ALREADY_EXISTS) throw error
     } finally {
       pool.close()
     }

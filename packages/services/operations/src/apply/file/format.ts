@@ -1,6 +1,6 @@
 // The format of cluster files. Validation, the JSON Schema and docs/reference/cluster-file.md all come from this declaration.
 import { isIP } from 'node:net'
-import { MillraceError, topicNameProblem } from '@millrace/base'
+import { fixedConfigs, isRetryTopic, MillraceError, topicNameProblem } from '@millrace/base'
 import { type Acl, aclsFor, type Application, type ApplicationKind } from '@millrace/client'
 import { APPLICATION_ACLS } from '@millrace/client/internal'
 import { GROUP_KEYS, MIRROR_SETTINGS, TOPIC_KEYS } from '@millrace/settings'
@@ -26,7 +26,10 @@ import {
 import { connectorSettings, QUOTA_KEYS, secret, settings } from './values.ts'
 
 function checkTopic<T extends Located>(name: string, spec: T): T {
-  const problem = isSystemTopic(name) ? `${name} is internal, and a file cannot change it` : topicNameProblem(name)
+  const problem =
+    isSystemTopic(name) && !isRetryTopic(name)
+      ? `${name} is internal, and a file cannot change it`
+      : topicNameProblem(name)
   if (problem !== null) throw new FileProblem(spec.at, `Invalid topic: ${problem}.`)
   return spec
 }
@@ -43,6 +46,9 @@ const TOPIC = refine(
     configs: [settings(TOPIC_KEYS), 'Topic settings. `null` restores the default.', 'settings'],
   }),
   (topic, _, name) => {
+    for (const [key, fixed] of Object.entries(fixedConfigs(name)))
+      if ((topic.configs?.get(key)?.value ?? fixed) !== fixed)
+        throw new FileProblem(topic.at, `${name} must have ${key}: ${fixed}, or it loses records.`)
     for (const [key, { at }] of topic.configs ?? [])
       if (MIRROR_SETTINGS.includes(key))
         throw new FileProblem(at, `${key} belongs to a migration. Remove it, and use millrace migrate.`)

@@ -1,6 +1,6 @@
 // Changes the replication factor of topics. A partition that is being reassigned has extra replicas for a while, so it counts with its target.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { countText, MillraceError, pluralize, sizeText, sum } from '@millrace/base'
+import { authorizingTopic, countText, MillraceError, pluralize, sizeText, sum } from '@millrace/base'
 import {
   type Admin,
   findAuthorizationError,
@@ -58,21 +58,25 @@ export async function readReplicationFactors(
   )
 }
 
+/** A companion that holds records of a topic gets the replication factor of that topic. */
+function specOf(declared: ReadonlyMap<string, TopicSpec>, topic: string): TopicSpec | undefined {
+  return declared.get(authorizingTopic(topic))
+}
+
 /** Null if every topic has its replication factor. */
 export async function readReplicas(
   admin: Admin,
   existing: ReadonlyMap<string, TopicMetadata>,
   declared: ReadonlyMap<string, TopicSpec>,
 ): Promise<ClusterView | null> {
-  const partitions = [...declared].flatMap(([name, { replicationFactor: factor }]) =>
-    factor === undefined
-      ? []
-      : (existing.get(name)?.partitions ?? []).map(({ replicas, isr }) => ({ replicas, isr, factor })),
-  )
+  const partitions = [...existing].flatMap(([name, topic]) => {
+    const factor = specOf(declared, name)?.replicationFactor
+    return factor === undefined ? [] : topic.partitions.map(({ replicas, isr }) => ({ replicas, isr, factor }))
+  })
   if (partitions.some(({ replicas, factor }) => replicas.length !== factor)) {
     // A broker reports the replicas of a reassignment a little longer than the controller reports the reassignment.
     const hasSurplus = ({ topic, replicas }: ClusterView['partitions'][number]): boolean =>
-      replicas.length > (declared.get(topic)?.replicationFactor ?? Infinity)
+      replicas.length > (specOf(declared, topic)?.replicationFactor ?? Infinity)
     const view = await viewCluster(admin)
     if (!view.partitions.some(hasSurplus)) return view
     await sleep(METADATA_LAG_MS)
@@ -88,7 +92,7 @@ export function planReplicas(view: ClusterView, planning: Planning): void {
   const slots = Map.groupBy(layout.partitions, ({ topic }) => topic)
   const moving = new Map(view.moving.map((move) => [partitionName(move), move]))
   for (const topic of view.topics) {
-    const spec = planning.file.topics.declared.get(topic.name)
+    const spec = specOf(planning.file.topics.declared, topic.name)
     const factor = spec?.replicationFactor
     if (spec === undefined || factor === undefined) continue
     const refuse = (reason: string): void =>

@@ -1,5 +1,7 @@
 import {
+  isRetryTopic,
   listText,
+  mayCollide,
   MillraceError,
   scheduleTopic,
   toChunks,
@@ -72,7 +74,7 @@ export const topics: Resource<State> = {
         planSettings(topic, spec, configs, planning)
         planPartitions(topic, spec, planning)
         planning.foundFields(name, { existing: lastingOverrides(configs, name).keys(), listed: spec.configs })
-      } else if (similar === undefined) planCreation(name, spec, planning)
+      } else if (similar === undefined || !mayCollide(name)) planCreation(name, spec, planning)
       else
         planning.problems.add(
           spec.at,
@@ -104,7 +106,7 @@ export const topics: Resource<State> = {
   async export({ admin }, { prefixes, warn }) {
     await requireVisible(admin, prefixes)
     const all = (await admin.listTopics(LONG_TIMEOUT)).filter(
-      ({ name, internal }) => !internal && !isSystemTopic(name) && hasPrefix(prefixes, name),
+      ({ name, internal }) => (isRetryTopic(name) || (!internal && !isSystemTopic(name))) && hasPrefix(prefixes, name),
     )
     const { omitted = [], included = [] } = Object.groupBy(all, ({ name }) =>
       APPLICATION_TOPIC.test(name) ? 'omitted' : 'included',

@@ -1,0 +1,34 @@
+import type { TopicMetadata } from '../cluster/metadata-cache.ts'
+import { partitionName } from '../records/topic-partition.ts'
+import type { Admin } from './admin.ts'
+
+const TIMEOUT_MS = 3_000
+
+/**
+ * The topics without the replicas that reassignments are adding, which count neither toward the replication factor nor
+ * toward `min.insync.replicas`. If the controller does not tell this user about reassignments, all replicas remain.
+ */
+export async function withOriginalReplicas(
+  admin: Admin,
+  topics: readonly TopicMetadata[],
+): Promise<readonly TopicMetadata[]> {
+  if (topics.every(({ partitions }) => partitions.every(({ isr, replicas }) => isr.length === replicas.length)))
+    return topics
+  const moves = await admin.reassignments(undefined, { timeoutMs: TIMEOUT_MS }).catch(() => [])
+  const original = new Map(
+    moves.map((move) => [partitionName(move), move.replicas.filter((id) => !move.adding.includes(id))]),
+  )
+  return topics.map((topic) => ({
+    ...topic,
+    partitions: topic.partitions.map((state) => ({
+      ...state,
+      replicas: original.get(partitionName({ topic: topic.name, partition: state.partition })) ?? state.replicas,
+    })),
+  }))
+}
+
+/** The replication factor that a topic passes on to a new companion. */
+export async function inheritedReplicationFactor(admin: Admin, owner: TopicMetadata): Promise<number> {
+  const [{ partitions } = owner] = await withOriginalReplicas(admin, [owner])
+  return Math.min(...new Set(partitions.map(({ replicas }) => replicas.length)))
+}
