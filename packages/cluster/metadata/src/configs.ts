@@ -4,6 +4,7 @@ import {
   brokerConfigConflicts,
   brokerConfigProblem,
   CORDONED_LOG_DIRS,
+  DELETE_PROTECTION,
   DROPPED_TOPIC_KEYS,
   GROUP_KEYS,
   groupConfigProblem,
@@ -101,7 +102,7 @@ export function alterConfigs(
 function keptSettings(resource: ConfigResource, stored: Properties): Iterable<string> {
   if (resource.kind !== 'topic') return isClusterWide(resource) ? [MIN_ISR, 'producer.id.first'] : []
   const areInherited = authorizingTopic(resource.name) !== resource.name
-  return areInherited ? stored.keys() : MIRROR_SETTINGS
+  return areInherited ? stored.keys() : [...MIRROR_SETTINGS, DELETE_PROTECTION]
 }
 
 function* alterEach<T extends ConfigTarget & (HasOperations | HasConfigs)>(

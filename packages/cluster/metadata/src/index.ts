@@ -69,3 +69,4 @@ export {
 export { configRecord } from './snapshot.ts'
 export { isCordoned, isLogDirCordoned, type LogDirReport } from './log-dirs.ts'
 export { tierGeneration } from './tier-generation.ts'
+export { isDeleteProtected } from './delete-protection.ts'

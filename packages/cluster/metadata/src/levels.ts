@@ -49,7 +49,7 @@ const TABLE = [
   {
     level: 9,
     version: '0.2',
-    features: { stateRecords: 'state records' },
+    features: { stateRecords: 'state records', deleteProtection: 'topics with delete.protection' },
     records: ['finalizedLevel', 'logStart', ...TABLE_NAMES],
   },
 ] as const satisfies readonly Level[]

@@ -1,17 +1,18 @@
 import {
+  deletedWith,
   ErrorCode,
   isInternalTopic,
   mayCollide,
   randomUuid,
   RESTORE_GAP,
   restoreCount,
-  scheduleTopic,
   topicCollisionKey,
   topicNameProblem,
   ZERO_UUID,
 } from '@millrace/base'
 import type { Uuid } from '@millrace/base'
 import { topicSettings } from './configs.ts'
+import { protectionProblem } from './delete-protection.ts'
 import { type BrokerImage, type TopicImage, UNASSIGNED } from './image.ts'
 import { checkMayGrow, withCompaction } from './internal-topics.ts'
 import type { MachineContext } from './context.ts'
@@ -260,7 +261,7 @@ export function* deleteTopics(
   context: MachineContext,
   { topics }: RequestOf<'deleteTopics'>,
 ): SplitDecision<ResponseOf<'deleteTopics'>> {
-  const { state, config, splitter } = context
+  const { state, splitter } = context
   const find = ({ name, topicId }: TopicToDelete): TopicImage | null =>
     name === null ? (state.topics.get(topicId) ?? null) : state.topicByName(name)
   const nameOf = (wanted: TopicToDelete): string => find(wanted)?.name ?? wanted.name ?? `/${wanted.topicId}`
@@ -268,13 +269,16 @@ export function* deleteTopics(
   const [twice, named] = [duplicates(names), new Set(names)]
   const found = topics.map((wanted) => ({ wanted, topic: find(wanted) }))
   return yield* eachTopic(context, found, ({ wanted, topic }, records): Outcome & TopicToDelete => {
-    const outcome = deletion(wanted, topic, { enabled: config.deleteTopics, twice: twice.has(nameOf(wanted)) })
+    const problem = namingProblem(wanted) ?? (twice.has(nameOf(wanted)) ? 'the request names this topic twice' : null)
+    const outcome =
+      problem === null
+        ? deletionOutcome(context, wanted, topic)
+        : { error: ErrorCode.INVALID_REQUEST, message: problem }
     if (outcome.error === ErrorCode.NONE && topic !== null) {
-      // Scheduled records must not be delivered to a later topic of the same name.
-      const schedule = state.topicByName(scheduleTopic(topic.name))
-      for (const one of schedule === null || named.has(schedule.name) ? [topic] : [topic, schedule]) {
+      const companions = deletedWith(topic.name).filter((name) => !named.has(name))
+      for (const one of [topic, ...companions.flatMap((name) => state.topicByName(name) ?? [])]) {
         splitter.visited += one.partitions.length
-        records.push({ name: 'removeTopic', value: { topicId: one.id } }, ...deletedTier(state, one))
+        records.push(...removalRecords(state, one))
       }
     }
     return { ...outcome, name: topic?.name ?? wanted.name, topicId: topic?.id ?? wanted.topicId }
@@ -288,14 +292,18 @@ function namingProblem({ name, topicId }: TopicToDelete): string | null {
   return topicId === ZERO_UUID ? null : 'the request specifies both the name and the id of a topic; use only one'
 }
 
-function deletion(
+/** The records that remove one topic, without its companions. */
+export function removalRecords(state: MachineContext['state'], topic: TopicImage): readonly MetadataRecord[] {
+  return [{ name: 'removeTopic', value: { topicId: topic.id } }, ...deletedTier(state, topic)]
+}
+
+/** Whether a topic may be deleted. `topic` is null if it does not exist. */
+export function deletionOutcome(
+  { state, config }: MachineContext,
   wanted: TopicToDelete,
   topic: TopicImage | null,
-  { enabled, twice }: { enabled: boolean; twice: boolean },
 ): Outcome {
-  const problem = namingProblem(wanted) ?? (twice ? 'the request names this topic twice' : null)
-  if (problem !== null) return { error: ErrorCode.INVALID_REQUEST, message: problem }
-  if (!enabled)
+  if (!config.deleteTopics)
     return {
       error: ErrorCode.TOPIC_DELETION_DISABLED,
       message: 'topics cannot be deleted: delete.topic.enable is false on the controller',
@@ -304,7 +312,8 @@ function deletion(
     return wanted.name === null
       ? { error: ErrorCode.UNKNOWN_TOPIC_ID, message: `no topic has the id ${wanted.topicId}` }
       : { error: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, message: `topic "${wanted.name.slice(0, 249)}" does not exist` }
-  return succeeded
+  const message = protectionProblem(state, topic.name)
+  return message === null ? succeeded : { error: ErrorCode.POLICY_VIOLATION, message }
 }
 
 /** Adds partitions to topics. Existing records do not move, so keys may be written to other partitions from now on. */

@@ -9,6 +9,9 @@ const MINUTES = 60_000
 /** The default of `max.decompressed.message.bytes`, which means no limit: the size of Java's largest array. */
 export const UNLIMITED_RECORD_BYTES = 2_147_483_639
 
+/** The topic setting that makes the cluster refuse deletions. */
+export const DELETE_PROTECTION = 'delete.protection'
+
 type Declared = readonly [rule: ValueRule, fallback: string, documentation: string, ...brokerKeys: readonly Synonym[]]
 type Synonym = string | readonly [name: string, factor: number]
 
@@ -56,6 +59,11 @@ const DECLARED: Readonly<Record<string, Declared>> = {
     '3',
     'The compression level for batches that the broker compresses with zstd.',
     'compression.zstd.level',
+  ],
+  'delete.protection': [
+    boolean,
+    'false',
+    'Whether requests to delete the topic, its schedule or its records are refused. Retention and compaction still apply.',
   ],
   'delete.retention.ms': [
     long({ min: 0 }),
@@ -322,6 +330,7 @@ export const MIRROR_SETTINGS: readonly string[] = [...TOPIC_KEYS.keys()].filter(
 const EXTENSIONS: readonly (readonly string[])[] = [
   MIRROR_SETTINGS,
   ['backup.enable'],
+  [DELETE_PROTECTION],
   ['errors.deadletterqueue.group.enable'],
   ['max.decompressed.message.bytes'],
   ['remote.copy.lag.bytes'],

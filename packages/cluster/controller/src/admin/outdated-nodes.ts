@@ -1,5 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { describeOutdatedNodes, type LevelFeature, levelOfFeature, nodesBelow, type Outcome } from '@millrace/metadata'
+import { DELETE_PROTECTION, parseBoolean } from '@millrace/settings'
 import type { AdminDeps } from './handler.ts'
 
 /** The IDs of the connected controllers and registered brokers whose release lacks the feature. */
@@ -15,4 +16,28 @@ export function upgradeProblem(deps: AdminDeps, feature: LevelFeature): (Outcome
   const outdated = outdatedNodes(deps, feature)
   if (outdated.length === 0) return null
   return { error: ErrorCode.UNSUPPORTED_VERSION, message: describeOutdatedNodes(feature, outdated) }
+}
+
+/** Refuses to protect a topic while a node would ignore that, as the next controller or as a partition leader. */
+export function settingsUpgradeProblem(
+  deps: AdminDeps,
+  configs: readonly { readonly name: string; readonly value: string | null }[],
+): Outcome | null {
+  const protects = configs.some(({ name, value }) => name === DELETE_PROTECTION && parseBoolean(value ?? ''))
+  return protects ? upgradeProblem(deps, 'deleteProtection') : null
+}
+
+/** Separates the items of a request that are possible now from those that wait for the upgrade. */
+export function splitByUpgrade<T>(
+  items: readonly T[],
+  problemOf: (item: T) => Outcome | null,
+): { readonly possible: readonly T[]; readonly tooEarly: readonly (T & Outcome)[] } {
+  const possible: T[] = []
+  const tooEarly: (T & Outcome)[] = []
+  for (const item of items) {
+    const problem = problemOf(item)
+    if (problem === null) possible.push(item)
+    else tooEarly.push({ ...item, ...problem })
+  }
+  return { possible, tooEarly }
 }

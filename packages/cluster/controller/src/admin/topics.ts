@@ -12,7 +12,7 @@ import type {
 } from '@millrace/protocol'
 import type { AdminHandler, AdminDeps } from './handler.ts'
 import { OVER_QUOTA } from './mutation-quota.ts'
-import { upgradeProblem } from './outdated-nodes.ts'
+import { settingsUpgradeProblem, splitByUpgrade, upgradeProblem } from './outdated-nodes.ts'
 
 /** The first versions whose clients understand THROTTLING_QUOTA_EXCEEDED (KIP-599). */
 const STRICT_QUOTA_SINCE = { createTopics: 6, deleteTopics: 5, createPartitions: 3 }
@@ -27,8 +27,9 @@ export const createTopics: AdminHandler<CreateTopicsRequest, CreateTopicsRespons
 ) => {
   const { mutationQuota } = deps
   const usual = Number(brokerConfigValue(deps.properties, 'num.partitions'))
-  const tooEarly = requested.some(({ name }) => name === SHARE_STATE_TOPIC) ? upgradeProblem(deps, 'shareGroups') : null
-  const possible = requested.filter(({ name }) => tooEarly === null || name !== SHARE_STATE_TOPIC)
+  const { possible, tooEarly } = splitByUpgrade(requested, ({ name, configs }) =>
+    name === SHARE_STATE_TOPIC ? upgradeProblem(deps, 'shareGroups') : settingsUpgradeProblem(deps, configs),
+  )
   const { allowed, refused, complete } = mutationQuota.admit(possible, {
     countPartitions: ({ assignments, numPartitions }) =>
       assignments.length > 0 ? assignments.length : numPartitions > 0 ? numPartitions : usual,
@@ -39,7 +40,7 @@ export const createTopics: AdminHandler<CreateTopicsRequest, CreateTopicsRespons
     complete(results)
     const withSettings = results.length <= MAX_WITH_SETTINGS
     const failed = refused.map(({ name }) => notCreated(name, OVER_QUOTA))
-    if (tooEarly !== null) failed.push(notCreated(SHARE_STATE_TOPIC, tooEarly))
+    for (const { name, error, message } of tooEarly) failed.push(notCreated(name, { error, message }))
     const topics = [...results, ...failed].map((result) => createdResult(deps, result, withSettings))
     reply({ throttleTimeMs: mutationQuota.throttleTimeMs, topics }, index)
   })

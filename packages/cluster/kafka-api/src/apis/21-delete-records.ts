@@ -1,4 +1,5 @@
 import { ErrorCode, isInternalTopic, type Timer, topicNameProblem } from '@millrace/base'
+import { isDeleteProtected } from '@millrace/metadata'
 import type { DeleteRecordsRequest, DeleteRecordsResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
 import { type AccessRule, splitByAccess } from '../access/access.ts'
@@ -14,7 +15,7 @@ const HIGH_WATERMARK = -1
 /**
  * Deletes the records below an offset, or below the high watermark (-1). The response waits until all replicas have
  * done so; after the timeout it is REQUEST_TIMED_OUT, and the deletion continues. `__consumer_offsets` is rejected, and so
- * are topics that are only compacted, and mirror topics, whose log start offset follows their source.
+ * are topics that are protected or only compacted, and mirror topics, whose log start offset follows their source.
  */
 export function deleteRecords(
   exchange: Exchange<DeleteRecordsResponse>,
@@ -74,7 +75,8 @@ class PendingDeleteRecords extends Deadline {
     const replica = this.deps.broker.replicas.find(topic, partitionIndex)
     if (typeof replica === 'number') return this.complete(partition, replica)
     const { cleanupPolicy } = this.deps.settings.topic(topic).config
-    if (replica.copied.source !== null || (cleanupPolicy.includes('compact') && !cleanupPolicy.includes('delete')))
+    const isOnlyCompacted = cleanupPolicy.includes('compact') && !cleanupPolicy.includes('delete')
+    if (replica.copied.source !== null || isOnlyCompacted || isDeleteProtected(this.deps.broker.image, topic))
       return this.complete(partition, ErrorCode.POLICY_VIOLATION)
     partition.waiting = replica.deleteRecords(offset, (result, lowWatermark) =>
       this.exchange.connection.guard(() => this.complete(partition, result, lowWatermark)),

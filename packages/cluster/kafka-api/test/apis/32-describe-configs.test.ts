@@ -9,8 +9,9 @@ import type { TestClient } from '../harness.ts'
 const SINCE_KAFKA_4_4 = /^(errors\.deadletterqueue|max\.decompressed|remote\.copy\.lag)\./
 const KAFKA_SETTINGS = [...TOPIC_KEYS.keys()].filter(
   (name) =>
-    ![...MIRROR_SETTINGS, 'backup.enable', 'scheduler.enable', 'scheduler.max.records'].includes(name) &&
-    !SINCE_KAFKA_4_4.test(name),
+    ![...MIRROR_SETTINGS, 'backup.enable', 'delete.protection', 'scheduler.enable', 'scheduler.max.records'].includes(
+      name,
+    ) && !SINCE_KAFKA_4_4.test(name),
 )
 
 type Result = DescribeConfigsResponse['results'][number]

@@ -115,8 +115,16 @@ export function deleteRecords(
       })),
       timeoutMs: call.requestTimeoutMs,
     })
-    return toOutcomes(requested, topics, ({ lowWatermark }) => lowWatermark)
+    return toOutcomes(requested, topics, ({ lowWatermark }) => lowWatermark).map(explainRefusal)
   })
+}
+
+/** The response to DeleteRecords has no field for the reason. */
+function explainRefusal(outcome: Outcome<number>): Outcome<number> {
+  if (!(outcome instanceof KafkaError) || outcome.code !== ErrorCode.POLICY_VIOLATION) return outcome
+  const fix =
+    'Records cannot be deleted from a topic with delete.protection=true or cleanup.policy=compact, or from a mirror topic. Check its settings: millrace topic describe NAME.'
+  return Object.assign(outcome, { fix })
 }
 
 /** Later versions identify topics by id. */

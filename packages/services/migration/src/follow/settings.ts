@@ -1,4 +1,5 @@
 import type { ConfigChange, ConfigEntry } from '@millrace/client'
+import { DELETE_PROTECTION } from '@millrace/settings'
 import { type Clusters, outcomes } from '../clusters.ts'
 import { copyNewTopics } from './new-topics.ts'
 import { isOfTopic, translate } from './topic-settings.ts'
@@ -78,6 +79,9 @@ export function settingChanges(
   const own = new Map(present.flatMap((one) => (isOfTopic(one) ? [[one.name, one.value] as const] : [])))
   return Object.fromEntries([
     ...[...given].filter(([name, value]) => known.has(name) && own.get(name) !== value),
-    ...[...own.keys()].filter((name) => !given.has(name)).map((name) => [name, null] as const),
+    // A copy can be protected although its source is not, and Apache Kafka has no such setting.
+    ...[...own.keys()]
+      .filter((name) => !given.has(name) && name !== DELETE_PROTECTION)
+      .map((name) => [name, null] as const),
   ])
 }

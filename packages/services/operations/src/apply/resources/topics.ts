@@ -17,7 +17,7 @@ import {
   type NewTopic,
   type TopicMetadata,
 } from '@millrace/client'
-import { TOPIC_KEYS } from '@millrace/settings'
+import { DELETE_PROTECTION, parseBoolean, TOPIC_KEYS } from '@millrace/settings'
 import { type ClusterView, LONG_TIMEOUT } from '../../cluster-view.ts'
 import type { ClusterFile, TopicSpec } from '../file/cluster-file.ts'
 import { hasPrefix, isSystemTopic } from '../file/names.ts'
@@ -292,8 +292,20 @@ const DELETE: Operation<TopicMetadata> = {
   async check({ admin }, items) {
     const allowed = await Promise.all(items.map(({ name }) => admin.authorizedTopicOperations(name)))
     const denial = Object.assign(new Error('this user has no delete permission on the topic'), { accessDenied: true })
-    const outcomes = allowed.map((operations) => (operations?.includes('delete') === false ? denial : undefined))
-    if (outcomes.includes(denial)) throw new BatchError('topics', outcomes)
+    // Deleting needs no permission to read settings, and the controller refuses a protected topic in any case.
+    const configs = await readConfigs(
+      admin,
+      'topic',
+      items.map(({ name }) => name),
+    ).catch(() => null)
+    const outcomes = items.map(({ name }, at) => {
+      if (allowed[at]?.includes('delete') === false) return denial
+      const isProtected = parseBoolean(overrides(configs?.get(name)).get(DELETE_PROTECTION) ?? '')
+      return isProtected
+        ? new Error(`it has ${DELETE_PROTECTION}=true; set that to false in an earlier run`)
+        : undefined
+    })
+    if (outcomes.some((outcome) => outcome !== undefined)) throw new BatchError('topics', outcomes)
   },
   run: ({ admin }, items) =>
     admin.deleteTopics(
