@@ -58,3 +58,8 @@ export const NODE_USER = '(node)'
 
 /** The software name that all releases of Millrace's client send to brokers (KIP-511). */
 export const CLIENT_SOFTWARE = 'millrace-ts'
+
+/** The advice for a topic that clients use, but that does not exist. A new topic would lack the records and offsets. */
+export function missingTopicFix(name: string): string {
+  return `Create the topic first if it is new. If it was deleted by mistake, bring it back instead: millrace topic undelete ${name}`
+}

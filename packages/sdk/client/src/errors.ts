@@ -1,4 +1,4 @@
-import { ErrorCode, errorName, isRetriable } from '@millrace/base'
+import { ErrorCode, errorName, isRetriable, missingTopicFix } from '@millrace/base'
 import { isRetriableCode, type Reaction, reactionTo } from './error-reactions.ts'
 import type { SentRecord } from './records/record.ts'
 
@@ -152,9 +152,8 @@ function explanation(code: ErrorCode): string {
 }
 
 const FIXES: Readonly<Partial<Record<number, string>>> = {
-  [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]:
-    'Create the topic first, or check its partitions: millrace topic describe NAME.',
-  [ErrorCode.TOPIC_ALREADY_EXISTS]: 'Choose another name, or delete the topic first.',
+  [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]: `Check the topic and its partitions: millrace topic describe NAME. ${missingTopicFix('NAME')}.`,
+  [ErrorCode.TOPIC_ALREADY_EXISTS]: 'Choose another name, or use the existing topic.',
   [ErrorCode.INVALID_PARTITIONS]:
     'Use a partition count within the limit in the message. The count of a topic can only be increased.',
   [ErrorCode.INVALID_REPLICATION_FACTOR]: 'Use at most as many replicas as there are brokers.',
@@ -165,12 +164,13 @@ const FIXES: Readonly<Partial<Record<number, string>>> = {
   [ErrorCode.NOT_ENOUGH_REPLICAS]:
     'Start the missing brokers: fewer replicas are in sync than min.insync.replicas requires.',
   [ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND]:
-    'Start the missing brokers, then send the record again: it was written, but not to enough replicas.',
+    'Start the missing brokers. The record was written, but not to enough replicas, so sending it again may duplicate it.',
   [ErrorCode.LEADER_NOT_AVAILABLE]:
     'Start the brokers that have the partition: none of its replicas can become leader now.',
   [ErrorCode.MESSAGE_TOO_LARGE]: 'Raise max.message.bytes of the topic, or send smaller records.',
   [ErrorCode.RECORD_LIST_TOO_LARGE]: 'Raise segment.bytes of the topic, or send smaller records.',
-  [ErrorCode.OFFSET_OUT_OF_RANGE]: 'Read from "earliest" or "latest", or set onOutOfRange: the log has no such offset.',
+  [ErrorCode.OFFSET_OUT_OF_RANGE]:
+    'Read from "earliest" or "latest", or set onOutOfRange: the log has no such offset. "earliest" may repeat records, and "latest" may skip some.',
   [ErrorCode.INVALID_TOPIC_EXCEPTION]: 'Use a name with 1 to 249 of the characters a-z, A-Z, 0-9, ".", "_" and "-".',
   [ErrorCode.GROUP_ID_NOT_FOUND]: 'List the groups: millrace group list.',
   [ErrorCode.INVALID_GROUP_ID]: 'Check the group name and its length.',

@@ -3,6 +3,7 @@ export const FINDING_KINDS = [
   'no-leader',
   'writes-refused',
   'disk-failed',
+  'topic-missing',
   'disk-fills',
   'group-stands-still',
   'task-failed',

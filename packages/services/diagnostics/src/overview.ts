@@ -15,7 +15,12 @@ export interface Overview {
 }
 
 /** With one of these findings, some topics are unavailable. */
-const STOPS_TOPICS: ReadonlySet<Finding['kind']> = new Set(['no-leader', 'writes-refused', 'disk-failed'])
+const STOPS_TOPICS: ReadonlySet<Finding['kind']> = new Set([
+  'no-leader',
+  'writes-refused',
+  'disk-failed',
+  'topic-missing',
+])
 
 /** Summarizes the health of the cluster in one sentence, using only what the cluster reports. */
 export function buildOverview({ findings, brokers, topics, groups }: ClusterSnapshot): Overview {

@@ -247,7 +247,10 @@ class MetadataBuilder {
   private missingTopic(requested: RequestedTopic): TopicResponse {
     if (isById(requested)) return failedTopic(ErrorCode.UNKNOWN_TOPIC_ID, null, requested.topicId)
     const name = requested.name ?? ''
-    return failedTopic(this.unknownTopic(name), name)
+    const error = this.unknownTopic(name)
+    const isAwaited = error !== ErrorCode.LEADER_NOT_AVAILABLE && error !== ErrorCode.INVALID_TOPIC_EXCEPTION
+    if (isAwaited) this.deps.traffic.missed(this.exchange, name)
+    return failedTopic(error, name)
   }
 
   /** The error for a topic that does not exist, which is created if the client and the settings allow it. */

@@ -8,6 +8,7 @@ import type { ProducePartition } from '../produce/produce-partition.ts'
 import { BEFORE_AUTHENTICATION } from '../quotas/client-quotas.ts'
 import { ClientTable } from './client-table.ts'
 import { type ClientTraffic, type RequestKind, TrafficCounts } from './counts.ts'
+import { MissingTopics } from './missing-topics.ts'
 
 /** What a share fetch has acquired in one partition. */
 interface Delivery {
@@ -21,12 +22,20 @@ interface Delivery {
  * that a recreated topic starts from zero.
  */
 export class Traffic {
+  readonly missingTopics: MissingTopics
   private readonly broker: BrokerContext
   private readonly byTopic = new Map<Uuid, TrafficCounts>()
   private readonly table = new ClientTable()
 
   constructor(broker: BrokerContext) {
     this.broker = broker
+    this.missingTopics = new MissingTopics(broker.world.clock, (topic) => broker.image.topicByName(topic) !== null)
+  }
+
+  /** A client has asked for the metadata of a topic that does not exist, and that will not be created. */
+  missed(exchange: Exchange, topic: string): void {
+    const { user, clientId } = this.clientTraffic(exchange)
+    this.missingTopics.requested({ topic, user, clientId })
   }
 
   /** A response is ready, or a produce request without one is done. */

@@ -46,6 +46,12 @@ const CLIENT_AMOUNTS = amountFamilies('client', CLIENT)
 const TOPIC_SECONDS = latencyFamily('topic', 'Requests that wrote or returned records', TOPIC)
 const CLIENT_SECONDS = latencyFamily('client', 'All requests', CLIENT)
 const THROTTLED = counter('client_throttled_seconds', 'Time for which clients were throttled by quotas', CLIENT)
+const MISSING: MetricFamily = {
+  name: 'millrace_traffic_missing_topic_lookups',
+  type: 'gauge',
+  help: 'Repeated requests of a client for a topic that does not exist, of which at most one per second is counted.',
+  labels: ['topic', ...CLIENT.labels],
+}
 
 /** Adds what topics and clients read and write. Nothing is added for what did not happen, so idle topics have no series. */
 export function addTrafficMetrics(into: Exposition, traffic: Traffic): void {
@@ -54,6 +60,8 @@ export function addTrafficMetrics(into: Exposition, traffic: Traffic): void {
     for (const kind of ['produce', 'fetch'] as const) addTimes(into, TOPIC_SECONDS, [name, kind], counts[kind])
   }
   for (const client of traffic.clients()) addClient(into, client)
+  for (const { topic, user, clientId, repeats } of traffic.missingTopics.repeated())
+    into.add(MISSING, [topic, user, clientId], repeats)
 }
 
 function addClient(into: Exposition, client: ClientTraffic): void {

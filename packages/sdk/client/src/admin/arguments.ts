@@ -5,7 +5,7 @@ import { abortSignal } from '../options.ts'
 import { PARTITION, type TopicPartition } from '../records/topic-partition.ts'
 import type { DescribeClusterOptions } from './brokers.ts'
 import type { CallOptions } from './calls.ts'
-import type { DescribeGroupsOptions, GroupListOptions, MemberRef } from './group-descriptions.ts'
+import type { DescribeGroupsOptions, GroupListOptions, GroupOffsetsOptions, MemberRef } from './group-descriptions.ts'
 import type { OffsetReset } from './group-lag.ts'
 import type { PartitionMove } from './partitions.ts'
 import type { RecordDeletion } from './records.ts'
@@ -171,7 +171,7 @@ export const ADMIN = {
 }
 
 const groupId = text
-const rawOptions = optional(objectOf<DescribeGroupsOptions>(OPTIONS, { ...limits, raw: optional(flag) }))
+const rawOptions = optional(objectOf<GroupOffsetsOptions>(OPTIONS, { ...limits, raw: optional(flag) }))
 const OFFSET = 'an object with topic, partition and offset'
 const OFFSETS = 'a list of { topic, partition, offset }'
 const offsetFields = { ...topicPartition, offset: integerAtLeast(0), metadata: optional(orNull(text)) }
@@ -202,7 +202,9 @@ export const GROUPS = {
   }),
   describe: namedArguments({
     groupIds: listOf(text, 'a list of group ids'),
-    options: rawOptions,
+    options: optional(
+      objectOf<DescribeGroupsOptions>(OPTIONS, { ...limits, raw: optional(flag), subscriptions: optional(flag) }),
+    ),
   }),
   offsets: namedArguments({ groupId, options: rawOptions }),
   offsetsOfAll: namedArguments({ groupIds: listOf(text, 'a list of group ids'), options }),

@@ -81,7 +81,7 @@ async function describeAll(
       if (OF_ANOTHER_TYPE.has(group.errorCode)) continue
       found.set(
         group.groupId,
-        toOutcome(group, group.groupId, (one) => fromConsumerGroup(one, coordinator)),
+        toOutcome(group, group.groupId, (one) => fromConsumerGroup(one, coordinator, options)),
       )
     }
   }
@@ -98,7 +98,7 @@ async function describeAll(
     )
   }
   const unknown = others.filter((groupId) => isDead(found.get(groupId)))
-  return new Map([...found, ...(await describeShareGroups(connection, unknown, coordinator))])
+  return new Map([...found, ...(await describeShareGroups(connection, unknown, coordinator, options))])
 }
 
 /** Leaves out the groups that are not share groups. */
@@ -106,13 +106,17 @@ export async function describeShareGroups(
   connection: Connection,
   groupIds: readonly string[],
   coordinator: Coordinator,
+  options: DescribeGroupsOptions = {},
 ): Promise<ReadonlyMap<string, Outcome<GroupDescription>>> {
   if (groupIds.length === 0 || !connection.supports(ShareGroupDescribeApi)) return new Map()
   const { groups } = await connection.send(ShareGroupDescribeApi, { groupIds, includeAuthorizedOperations: false })
   return new Map(
     groups
       .filter(({ errorCode }) => !OF_ANOTHER_TYPE.has(errorCode))
-      .map((group) => [group.groupId, toOutcome(group, group.groupId, (one) => fromShareGroup(one, coordinator))]),
+      .map((group) => [
+        group.groupId,
+        toOutcome(group, group.groupId, (one) => fromShareGroup(one, coordinator, options)),
+      ]),
   )
 }
 

@@ -5,6 +5,7 @@ import type {
 } from '@millrace/protocol'
 import { array, DecodeError, decodeFrom, int32, message, Reader, string, struct } from '@millrace/codec'
 import type { Coordinator } from '../cluster/coordinators.ts'
+import { CONSUMER_PROTOCOL, decodeSubscription } from '../group/membership/subscription-messages.ts'
 import { sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
 import type { CallOptions } from './calls.ts'
 
@@ -31,6 +32,8 @@ export interface GroupListOptions extends CallOptions {
 export interface DescribeGroupsOptions extends CallOptions {
   /** Also returns the bytes that the members of classic groups have exchanged. Default false. */
   readonly raw?: boolean
+  /** Also returns the topics that each member subscribes to, whether or not they exist. Default false. */
+  readonly subscriptions?: boolean
 }
 
 /** Options of `groups.offsets` and `groups.alterOffsets`. */
@@ -64,6 +67,8 @@ export interface GroupMember {
   readonly epoch: number
   /** Whether the member uses the new protocol (KIP-848); null if the broker does not report it. */
   readonly newer: boolean | null
+  /** With the option `subscriptions`: the names of its topics. Empty while a classic group rebalances. */
+  readonly subscription?: readonly string[]
   /** With the option `raw`, in a classic group: the metadata and the assignment as the members encoded them. Empty during a rebalance. */
   readonly raw?: { readonly metadata: Uint8Array; readonly assignment: Uint8Array }
 }
@@ -94,7 +99,11 @@ type ClassicGroup = DescribeGroupsResponse['groups'][number]
 const NEWER_MEMBER = 1
 
 /** A group of the new protocol (KIP-848). */
-export function fromConsumerGroup(group: ConsumerGroup, coordinator: Coordinator): GroupDescription {
+export function fromConsumerGroup(
+  group: ConsumerGroup,
+  coordinator: Coordinator,
+  { subscriptions }: DescribeGroupsOptions = {},
+): GroupDescription {
   return {
     groupId: group.groupId,
     type: 'consumer',
@@ -114,11 +123,16 @@ export function fromConsumerGroup(group: ConsumerGroup, coordinator: Coordinator
       target: toTopicPartitions(member.targetAssignment),
       epoch: member.memberEpoch,
       newer: member.memberType < 0 ? null : member.memberType === NEWER_MEMBER,
+      ...(subscriptions && { subscription: member.subscribedTopicNames }),
     })),
   }
 }
 
-export function fromShareGroup(group: ShareGroup, coordinator: Coordinator): GroupDescription {
+export function fromShareGroup(
+  group: ShareGroup,
+  coordinator: Coordinator,
+  { subscriptions }: DescribeGroupsOptions = {},
+): GroupDescription {
   return {
     groupId: group.groupId,
     type: 'share',
@@ -138,6 +152,7 @@ export function fromShareGroup(group: ShareGroup, coordinator: Coordinator): Gro
       target: null,
       epoch: member.memberEpoch,
       newer: null,
+      ...(subscriptions && { subscription: member.subscribedTopicNames }),
     })),
   }
 }
@@ -146,7 +161,7 @@ export function fromShareGroup(group: ShareGroup, coordinator: Coordinator): Gro
 export function fromClassicGroup(
   group: ClassicGroup,
   coordinator: Coordinator,
-  { raw }: DescribeGroupsOptions = {},
+  { raw, subscriptions }: DescribeGroupsOptions = {},
 ): GroupDescription {
   const isOfConsumers = group.protocolType === CONSUMER_PROTOCOL
   return {
@@ -168,6 +183,7 @@ export function fromClassicGroup(
       target: null,
       epoch: -1,
       newer: null,
+      ...(subscriptions && { subscription: isOfConsumers ? subscribedTopics(member.memberMetadata) : [] }),
       ...(raw && {
         raw: { metadata: new Uint8Array(member.memberMetadata), assignment: new Uint8Array(member.memberAssignment) },
       }),
@@ -175,7 +191,14 @@ export function fromClassicGroup(
   }
 }
 
-const CONSUMER_PROTOCOL = 'consumer'
+/** Invalid bytes, which other clients may send, give an empty list. */
+function subscribedTopics(metadata: Uint8Array): readonly string[] {
+  try {
+    return decodeSubscription(metadata, 0).topics
+  } catch {
+    return []
+  }
+}
 
 /** The fields with which every version of a consumer's assignment begins. */
 const Assignment = message({

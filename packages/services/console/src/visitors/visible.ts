@@ -1,4 +1,4 @@
-import { type ClusterSnapshot, findingsAbout, type GroupState } from '@millrace/diagnostics'
+import { type ClusterSnapshot, type Finding, findingsAbout, type GroupState } from '@millrace/diagnostics'
 import { groupsGap } from '../pages/groups/unknown-groups.ts'
 
 /** What a user may see. */
@@ -45,5 +45,16 @@ export function visibleTo(snapshot: ClusterSnapshot, permissions: Permissions): 
 function visibleGroup(group: GroupState, { topics, seesCluster }: Permissions): GroupState {
   const topic = group.risk?.subject?.topic
   const isNamed = seesCluster || topic === undefined || topics.has(topic)
-  return { ...group, topics: group.topics.filter((name) => topics.has(name)), risk: isNamed ? group.risk : null }
+  return {
+    ...group,
+    topics: group.topics.filter((name) => topics.has(name)),
+    risk: isNamed ? group.risk : withoutTopic(group),
+  }
+}
+
+/** No user has a missing topic among the visible ones, but the users of the group must see its outage. */
+function withoutTopic({ name, risk }: GroupState): Finding | null {
+  if (risk?.kind !== 'topic-missing') return null
+  const fix = 'See which topic it is, and how to bring it back: millrace doctor'
+  return { ...risk, message: `Group ${name} ${risk.brief}.`, fix, subject: { type: 'group', name } }
 }

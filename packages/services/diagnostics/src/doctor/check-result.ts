@@ -5,6 +5,7 @@ export interface CheckResult {
     | 'addresses'
     | 'controllers'
     | 'partitions'
+    | 'topics'
     | 'disks'
     | 'bucket'
     | 'backups'

@@ -2,10 +2,12 @@ import { getOrInsert, toChunks } from '@millrace/base'
 import type { Admin, BrokerDescription, ConfigEntry, Feature, LogDir, TopicMetadata } from '@millrace/client'
 import type { Finding } from '../finding.ts'
 import { diagnoseBroker } from '../judge/brokers.ts'
+import { diagnoseMissingTopics } from '../judge/missing-topics.ts'
 import { mergeFindings, rankFindings } from '../judge/ranking.ts'
 import { toBrokerSet, diagnoseTopic } from '../judge/topics.ts'
 import { diagnoseUploads } from '../judge/uploads.ts'
 import { directoryState, parseFullPaths, parseMinFreeBytes } from '../watch/broker-tracker.ts'
+import { findWaitingGroups, WaitingClients } from '../watch/missing-uses.ts'
 import { partialResults } from '../watch/refresh-context.ts'
 import { parseSettings } from '../watch/topic-details.ts'
 import { type CheckResult, orOk } from './check-result.ts'
@@ -70,6 +72,20 @@ export interface BrokerReports {
   readonly settings?: ReadonlyMap<number, readonly ConfigEntry[]>
   /** The responses from `/metrics`. */
   readonly metrics?: ReadonlyMap<number, string>
+}
+
+/** Reports topics that groups or producers use, but that do not exist. */
+export async function checkTopics(admin: Admin, { metrics }: BrokerReports = {}): Promise<readonly CheckResult[]> {
+  const listed = new Set((await admin.listTopics()).map(({ name }) => name))
+  const active = (await admin.groups.list()).filter(({ state }) => state !== 'Empty').map(({ groupId }) => groupId)
+  const clients = new WaitingClients()
+  for (const text of metrics?.values() ?? []) clients.add(text)
+  const uses = [...(await findWaitingGroups(admin, active, { listed })), ...clients.uses()]
+  return orOk(
+    'topics',
+    toResults('topics', mergeFindings(diagnoseMissingTopics(uses))),
+    'No client was found that uses a missing topic.',
+  )
 }
 
 /** Reports log directories that have failed, are stalled, reject writes or are almost full, and topics that stay on disk because their uploads are behind. */

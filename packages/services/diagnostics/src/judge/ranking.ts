@@ -18,6 +18,7 @@ const MAX_OF_A_KIND = 3
 const TOGETHER: Readonly<Partial<Record<FindingKind, readonly [what: string, message: string]>>> = {
   'no-leader': ['topic', 'have partitions without a leader, which cannot be written or read'],
   'writes-refused': ['topic', 'reject writes with acks=all, because too few replicas are in sync'],
+  'topic-missing': ['topic', 'do not exist, although clients use them'],
   'replicas-behind': ['topic', 'have replicas that are not in sync'],
   'uploads-behind': ['topic', 'are behind with their uploads to tiered storage'],
   'one-replica': ['topic', 'have only one replica: a disk failure loses their records'],
@@ -32,7 +33,12 @@ const TOGETHER: Readonly<Partial<Record<FindingKind, readonly [what: string, mes
 export function findingsAbout({ topics, groups }: Pick<ClusterSnapshot, 'topics' | 'groups'>): readonly Finding[] {
   const risks = [...groups.values(), ...topics.values()].flatMap(({ risk }) => risk ?? [])
   // A topic that fills a disk has the finding about the broker.
-  return rankFindings(mergeFindings(risks.filter(({ subject }) => subject?.type !== 'broker')))
+  const own = risks.filter(({ subject }) => subject?.type !== 'broker')
+  // These findings about missing topics have groups as their subjects, so a summary would list the wrong names.
+  const { single = [], merged = [] } = Object.groupBy(own, ({ kind }) =>
+    kind === 'topic-missing' ? 'single' : 'merged',
+  )
+  return rankFindings([...single, ...mergeFindings(merged)])
 }
 
 /** Replaces many findings of one kind by one that names the first subjects. */

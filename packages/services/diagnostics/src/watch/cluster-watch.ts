@@ -148,7 +148,13 @@ export class ClusterWatch implements ClusterView {
     const isNew = ({ kind, subject }: Finding): boolean =>
       !ending.some((one) => one.kind === kind && one.subject?.name === subject?.name)
     const reported = [...ending, ...[...this.reports.values()].flat().filter(isNew)]
-    const snapshot = await takeSnapshot({ cluster, topics, groups: groups.trackers, memory, reported }, context)
+    const missing = [...groups.waiting, ...this.traffic.waiting.uses()].filter(
+      ({ topic }) => !topics.trackers.has(topic),
+    )
+    const snapshot = await takeSnapshot(
+      { cluster, topics, groups: groups.trackers, memory, reported, missing },
+      context,
+    )
     if (signal.aborted) return
     this.snapshot = snapshot
     this.written.add(snapshot.takenMs, totalTraffic(snapshot, 'writtenPerSecond'))

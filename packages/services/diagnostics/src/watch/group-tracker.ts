@@ -33,6 +33,8 @@ export interface TrackedPosition extends Position {
 export interface GroupMembership {
   readonly members: number
   readonly coordinator: number
+  /** The topics that its members subscribe to. */
+  readonly topics?: readonly string[]
 }
 
 /** What is known of a group. */

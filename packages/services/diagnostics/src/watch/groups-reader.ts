@@ -1,7 +1,9 @@
 import { toChunks } from '@millrace/base'
 import type { GroupListing, TopicPartition } from '@millrace/client'
+import type { MissingUse } from '../judge/missing-topics.ts'
 import { findFirstRecords } from './first-records.ts'
 import { type GroupOffset, GroupTracker } from './group-tracker.ts'
+import { findWaitingGroups, neededTopics } from './missing-uses.ts'
 import type { OffsetSample } from './offset-history.ts'
 import { PeriodicTask, partialResults, type RefreshContext, sentence } from './refresh-context.ts'
 import type { TopicTracker } from './topic-tracker.ts'
@@ -22,6 +24,8 @@ type Topics = ReadonlyMap<string, TopicTracker>
 /** Keeps what is known of all groups. */
 export class GroupsReader {
   trackers: ReadonlyMap<string, GroupTracker> = new Map()
+  /** The subscriptions to topics that do not exist. */
+  waiting: readonly MissingUse[] = []
   private readonly memberships = new PeriodicTask(MINUTE_MS)
   private readonly nodes: NodeEndpoints | null
   /** Shrinks after a failure, because searches in remote storage may not all fit into the timeout of one call. */
@@ -39,6 +43,19 @@ export class GroupsReader {
       await context.gaps.capture('Members of groups', () => this.readMemberships(context))
     })
     await context.gaps.capture('Offsets of groups', () => this.readOffsets(context, topics))
+    this.waiting = (await context.gaps.capture('Missing topics', () => this.readWaiting(context, topics))) ?? []
+  }
+
+  /** A membership can be a minute old, so the groups that seem to wait are described again. */
+  private readWaiting({ admin, limits }: RefreshContext, listed: Topics): Promise<readonly MissingUse[]> {
+    const suspects = [...this.trackers].filter(([, { membership }]) =>
+      membership?.topics?.some((topic) => !listed.has(topic)),
+    )
+    return findWaitingGroups(
+      admin,
+      suspects.map(([name]) => name),
+      { listed, limits },
+    )
   }
 
   private updateGroups(listed: readonly GroupListing[]): void {
@@ -62,13 +79,16 @@ export class GroupsReader {
     for (const chunk of toChunks(described, GROUPS)) {
       const ids = chunk.map(({ listing }) => listing.groupId)
       const found = await partialResults(
-        admin.groups.describe(ids, limits),
+        admin.groups.describe(ids, { ...limits, subscriptions: true }),
         (error) => (refusal ??= sentence(error.message)),
       )
       for (const [at, tracker] of chunk.entries()) {
         const group = found[at] ?? null
         if (group !== null)
-          tracker.recordMembership({ members: group.members.length, coordinator: group.coordinator.id }, world.wallMs())
+          tracker.recordMembership(
+            { members: group.members.length, coordinator: group.coordinator.id, topics: neededTopics(group) },
+            world.wallMs(),
+          )
       }
       await slices.yieldNow()
     }

@@ -3,6 +3,7 @@ import { diagnoseBackups } from '../judge/backups.ts'
 import type { Finding } from '../finding.ts'
 import { type TopicGrowth, diagnoseBroker } from '../judge/brokers.ts'
 import { diagnoseGroup } from '../judge/groups.ts'
+import { diagnoseMissingTopics, missingTopicRisk, type MissingUse } from '../judge/missing-topics.ts'
 import { mergeFindings, rankFindings } from '../judge/ranking.ts'
 import { type BrokerSet, toBrokerSet, diagnoseTopic } from '../judge/topics.ts'
 import type { BrokerState, ClusterSnapshot, GroupState, TopicState } from '../snapshot.ts'
@@ -22,6 +23,7 @@ export interface SnapshotSources {
   readonly groups: ReadonlyMap<string, GroupTracker>
   /** What others have found, such as failed tasks of connectors. */
   readonly reported: readonly Finding[]
+  readonly missing?: readonly MissingUse[]
   readonly memory: FindingTracker
 }
 
@@ -30,7 +32,7 @@ export async function takeSnapshot(
   known: SnapshotSources,
   { gaps, slices, world }: RefreshContext,
 ): Promise<ClusterSnapshot> {
-  const { cluster, memory, reported } = known
+  const { cluster, memory, reported, missing = [] } = known
   const takenMs = world.wallMs()
   const brokerSet = toBrokerSet(cluster.brokers)
   const topics = await topicStates(known, brokerSet, slices)
@@ -51,7 +53,7 @@ export async function takeSnapshot(
     (finding) => finding !== null,
   )
   const found = memory.withStartTimes(
-    [...ofBrokers, ...ofCluster, ...ofGroups, ...(risks as readonly Finding[])],
+    [...ofBrokers, ...ofCluster, ...diagnoseMissingTopics(missing), ...ofGroups, ...(risks as readonly Finding[])],
     takenMs,
   )
   for (const finding of found) {
@@ -132,7 +134,7 @@ async function brokerStates(
 }
 
 async function groupStates(
-  { groups, reported }: SnapshotSources,
+  { groups, reported, missing = [] }: SnapshotSources,
   nowMs: number,
   slices: Slices,
 ): Promise<{ readonly states: Map<string, GroupState>; readonly findings: readonly Finding[] }> {
@@ -148,7 +150,9 @@ async function groupStates(
     const { finding, because } = diagnoseGroup(tracker.toFacts(), nowMs)
     const task = failed.get(name)
     const risk = task === undefined ? finding : null
-    states.set(name, { ...tracker.state(because === null ? null : (task ?? because)), risk })
+    const waiting = missingTopicRisk(name, missing)
+    const reason = because === null ? (waiting?.brief ?? null) : (task ?? because)
+    states.set(name, { ...tracker.state(reason), risk: risk ?? waiting })
     if (risk !== null) findings.push(risk)
     await slices.maybeYield()
   }

@@ -4,6 +4,7 @@ import { type BrokerTracker, parseFullPaths } from './broker-tracker.ts'
 import type { Timeouts } from '../judge/groups.ts'
 import { parseSamples } from './metrics-text.ts'
 import type { GroupTracker } from './group-tracker.ts'
+import { WaitingClients } from './missing-uses.ts'
 import { PeriodicTask, type RefreshContext } from './refresh-context.ts'
 import type { TopicTracker, Traffic } from './topic-tracker.ts'
 
@@ -34,6 +35,8 @@ const ESTIMATED = 'They are estimated from the number of records and the sizes o
 export class TrafficReader {
   /** Node certificates that expire soon. */
   ending: readonly Finding[] = []
+  /** The clients that keep asking for topics that do not exist. */
+  waiting = new WaitingClients()
   /** Whether a broker that runs has not been read twice in a row. */
   isMissingRates = false
   private readonly nodes: NodeEndpoints | null
@@ -69,6 +72,7 @@ export class TrafficReader {
     const topics = new Map<string, { written: number; read: number }>()
     const timeouts = new Map<string, { session: number; rebalance: number }>()
     const ending: Finding[] = []
+    const waiting = new WaitingClients()
     let reportsTopics = true
     let isComplete = true
     for (const [id, broker] of trackers.brokers) {
@@ -89,9 +93,11 @@ export class TrafficReader {
       if (ends.length > 0) ending.push(...checkExpiry(id, 1_000 * Math.min(...ends), world.wallMs()))
       reportsTopics &&= addTopics(topics, text)
       addTimeouts(timeouts, text)
+      waiting.add(text)
       await slices.yieldNow()
     }
     this.ending = ending
+    this.waiting = waiting
     const why = 'The nodes run a version that reports traffic only per broker.'
     gaps.set('Bytes written to and read from each topic', reportsTopics ? null : why)
     // The sums of fewer nodes would look like less traffic, and those of more nodes like a burst.

@@ -1,4 +1,4 @@
-import { isDeliveryTopic, progressSource } from '@millrace/base'
+import { isDeliveryTopic, missingTopicFix, progressSource } from '@millrace/base'
 import { type Cluster, UNKNOWN_TOPIC_TIMEOUT_MS } from '../../cluster/cluster.ts'
 import { denialsAmong } from '../../cluster/metadata-refresher.ts'
 import { withRetries } from '../../retry.ts'
@@ -17,6 +17,8 @@ export class SubscribedTopics {
   private readonly isExcluded: (name: string) => boolean
   /** The topics that match a pattern, and since when the brokers have stopped listing them; null while they do. */
   private readonly matching = new Map<string, number | null>()
+  /** The named topics that do not exist, and that the user has been warned about. */
+  private readonly reported = new Set<string>()
   /** How long the last listing took. */
   private lastMs = 0
 
@@ -56,7 +58,7 @@ export class SubscribedTopics {
     if (denial !== null) throw denial
   }
 
-  /** Looks for new topics until the signal is aborted, and reports when the names change. */
+  /** Looks for new and missing topics until the signal is aborted, and reports when the names change. */
   async follow(
     first: readonly string[],
     signal: AbortSignal,
@@ -65,13 +67,31 @@ export class SubscribedTopics {
     const { world } = this.cluster
     let known = first
     let refreshDelayMs = this.pauseAfter(0)
-    while (this.hasPattern && !signal.aborted) {
+    while (!signal.aborted) {
       await sleep(world, refreshDelayMs, signal)
       const requestedAt = world.now()
       const names = signal.aborted ? known : await this.names().catch(() => known)
       refreshDelayMs = this.pauseAfter(world.now() - requestedAt)
       if (names.join() !== known.join()) changed(names)
       known = names
+      if (!signal.aborted) void this.warnOfMissing(signal)
+    }
+  }
+
+  /** A group waits for a missing topic without an error, which would look like a topic without new records. */
+  private async warnOfMissing(signal: AbortSignal): Promise<void> {
+    const { cluster, reported } = this
+    for (const name of reported) if (cluster.cachedTopic(name) !== null) reported.delete(name)
+    // A retry topic is created again when it is needed.
+    const unknown = this.given
+      .filter((name) => typeof name === 'string')
+      .filter((name) => cluster.cachedTopic(name) === null && !reported.has(name) && !isDeliveryTopic(name))
+    if (unknown.length === 0 || (await cluster.update(unknown).catch(() => null)) === null || signal.aborted) return
+    for (const name of unknown) {
+      if (cluster.missingForMs(name) <= UNKNOWN_TOPIC_TIMEOUT_MS || reported.has(name)) continue
+      reported.add(name)
+      const problem = `topic ${name} does not exist, so this consumer waits for it`
+      cluster.world.warn('MILLRACE_TOPIC_MISSING', `${problem}. ${missingTopicFix(name)}`)
     }
   }
 
