@@ -61,7 +61,7 @@ interface CommandOptions {
   /** Default: empty. */
   readonly stdin?: Input
   /** The streams that are connected to a terminal. */
-  readonly terminal?: readonly ('stdout' | 'stderr')[]
+  readonly terminal?: readonly ('stdin' | 'stdout' | 'stderr')[]
 }
 
 /** Standard input: a pipe with these chunks, or a file. */
@@ -120,7 +120,7 @@ class Command implements CommandProcess {
   private readonly signals = new EventEmitter()
 
   constructor(args: readonly string[], { stdin = input([]), terminal = [] }: CommandOptions) {
-    this.stdin = Object.assign(stdin, { fd: stdin.fd ?? NO_FILE, isTTY: false })
+    this.stdin = Object.assign(stdin, { fd: stdin.fd ?? NO_FILE, isTTY: terminal.includes('stdin') })
     this.stdout = new Output(terminal.includes('stdout'))
     this.stderr = new Output(terminal.includes('stderr'))
     this.ended = withCommandProcess(this, () => this.run(args))

@@ -1,6 +1,6 @@
 import type { ApplicationKind } from '@millrace/client'
 import { type Command, Option } from 'commander'
-import { unsigned, integer, collect, withCluster } from './options.ts'
+import { collect, integer, unsigned, withCluster, withConfirmation } from './options.ts'
 
 export function addGroup(program: Command): void {
   const group = program
@@ -19,7 +19,7 @@ export function addGroup(program: Command): void {
     .option('--state', 'show the group state instead of offsets')
     .option('--verbose', 'also show epochs and assignments')
     .action(async (groups, options) => (await import('../commands/group-describe.ts')).describeGroups(groups, options))
-  withCluster(group.command('delete <groups...>'))
+  withCluster(withConfirmation(group.command('delete <groups...>')))
     .description('delete groups that have no active members, and their offsets')
     .action(async (groups, options) => (await import('../commands/group.ts')).deleteGroups(groups, options))
   addGroupLag(group)
@@ -61,7 +61,7 @@ function addGroupLag(group: Command): void {
 }
 
 function addGroupReset(group: Command): void {
-  withCluster(group.command('reset-offsets <group>'))
+  withCluster(withConfirmation(group.command('reset-offsets <group>'), 'show the new offsets without committing them'))
     .description('reset the offsets of a group that has no active members')
     .option('--topic <name[:0,1]>', 'topic to reset, optionally with partitions; may be repeated', collect)
     .option('--all-topics', 'reset all topics for which the group has committed offsets')
@@ -77,8 +77,7 @@ function addGroupReset(group: Command): void {
       'reset to the offsets in a CSV file of topic,partition,offset or group,topic,partition,offset',
     )
     .option('--share', 'if the group does not exist, create it as a share group')
-    .option('--dry-run', 'show the new offsets without committing them')
-    .option('--execute', 'commit the new offsets (the default; accepted for compatibility with kafka-consumer-groups)')
+    .option('--execute', 'the same as --yes, as in kafka-consumer-groups')
     .option('--export', 'print the new offsets as CSV for --from-file')
     .action(async (name, options) => (await import('../commands/group-reset.ts')).resetOffsets(name, options))
 }
@@ -95,7 +94,7 @@ export function addTransaction(program: Command): void {
     .description('show the latest transaction of each transactional id, or the open transactions in partitions')
     .option('--topic <name[:0,1]>', 'show the open transactions in a topic, optionally with partitions', collect)
     .action(async (ids, options) => (await load()).describeTransactions(ids, options))
-  withCluster(transaction.command('abort [ids...]'))
+  withCluster(withConfirmation(transaction.command('abort [ids...]')))
     .description('abort the open transactions of transactional ids, or hanging transactions in partitions')
     .option('--topic <name[:0,1]>', 'abort the hanging transactions in a topic, or in some partitions', collect)
     .action(async (ids, options) => (await load()).abortTransactions(ids, options))
@@ -110,7 +109,7 @@ export function addQuota(program: Command): void {
   withEntity(withCluster(quota.command('set <quota=limit...>')))
     .description('set quotas, such as producer_byte_rate=10MB')
     .action(async (limits, options) => (await load()).setQuotas(limits, options))
-  withEntity(withCluster(quota.command('remove [quotas...]')))
+  withEntity(withCluster(withConfirmation(quota.command('remove [quotas...]'))))
     .description('remove the named quotas of an entity, or all of its quotas')
     .action(async (names, options) => (await load()).removeQuotas(names, options))
 }
@@ -177,7 +176,7 @@ export function addAcl(program: Command): void {
     .description('add ACLs that allow or deny operations on a resource, or those of a kind of application')
     .option('--dry-run', 'print the ACLs without adding them')
     .action(async (options) => (await load()).addAcls(options))
-  forAcl(acl.command('remove'))
+  forAcl(withConfirmation(acl.command('remove')))
     .description('remove the ACLs that were added with the same options')
     .option('--if-exists', 'do not fail if an ACL does not exist')
     .action(async (options) => (await load()).removeAcls(options))
@@ -202,7 +201,7 @@ export function addUser(program: Command): void {
     )
     .option('--user <name>', 'import only this user; may be repeated', collect)
     .action(async (file, options) => (await import('../commands/user-import.ts')).importUsers(file, options))
-  withCluster(user.command('remove <name>'))
+  withCluster(withConfirmation(user.command('remove <name>')))
     .description('remove a user; open connections are closed when their session expires')
     .addOption(mechanism())
     .action(async (name, options) => (await load()).removeUser(name, options))

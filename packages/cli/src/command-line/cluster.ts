@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { parseRate } from '../byte-sizes.ts'
-import { unsigned, withCluster } from './options.ts'
+import { unsigned, withCluster, withConfirmation } from './options.ts'
 
 export function addCluster(program: Command): void {
   const cluster = program
@@ -21,9 +21,10 @@ export function addCluster(program: Command): void {
     .option('--downgrade', 'allow a lower level, if no metadata is lost')
     .option('--dry-run', 'check the change without making it')
     .action(async (levels, options) => (await import('../commands/cluster-features.ts')).features(levels, options))
-  withCluster(cluster.command('finalize'))
+  withCluster(
+    withConfirmation(cluster.command('finalize'), 'check that all nodes are ready, without changing anything'),
+  )
     .description('finish an upgrade by raising the metadata level; a rollback is impossible afterwards')
-    .option('--dry-run', 'check that all nodes are ready, without changing anything')
     .action(async (options) => (await import('../commands/cluster-features.ts')).finalize(options))
 }
 
@@ -44,7 +45,7 @@ export function addQuorum(program: Command): void {
     .argument('<id>', 'node id of a running controller', unsigned)
     .description('add a running controller to the voters')
     .action(async (id, options) => (await load()).addController(id, options))
-  withCluster(quorum.command('remove-controller'))
+  withCluster(withConfirmation(quorum.command('remove-controller')))
     .argument('<id>', 'node id of a voter, which may be down', unsigned)
     .description('remove a controller from the voters; a running one becomes an observer')
     .action(async (id, options) => (await load()).removeController(id, options))

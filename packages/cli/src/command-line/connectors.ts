@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import { collect } from './options.ts'
+import { collect, withConfirmation } from './options.ts'
 
 export function addConnect(program: Command): void {
   program
@@ -63,10 +63,12 @@ export function addConnector(program: Command): void {
     pause: 'pause a connector; its tasks stay assigned',
     resume: 'resume a paused or stopped connector',
     stop: 'stop a connector and shut down its tasks, so that its offsets can be altered',
-    delete: 'delete a connector; its offsets are retained',
   } as const
   for (const [action, description] of Object.entries(actions))
     withWorker(connector.command(`${action} <name>`))
       .description(description)
       .action(async (name, options) => (await load()).changeConnector(name, action as keyof typeof actions, options))
+  withWorker(withConfirmation(connector.command('delete <name>')))
+    .description('delete a connector; its offsets are retained')
+    .action(async (name, options) => (await load()).deleteConnector(name, options))
 }

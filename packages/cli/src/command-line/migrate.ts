@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import { withCluster } from './options.ts'
+import { withCluster, withConfirmation } from './options.ts'
 
 export function addMigrate(program: Command): void {
   const migrate = program
@@ -23,9 +23,8 @@ export function addMigrate(program: Command): void {
   withSource(migrate.command('verify [topics...]'))
     .description('compare every record of the copies with the source; exit code 1 if they differ')
     .action(async (topics, options) => (await load()).verify(topics, options))
-  withSource(migrate.command('promote [topics...]'))
+  withSource(withConfirmation(migrate.command('promote [topics...]'), 'only report what blocks the promotion'))
     .description('cut over: make the copies writable, provided they have caught up (default: all)')
-    .option('--dry-run', 'only report what blocks the promotion')
     .option('--source-is-lost', 'promote without contacting the source, and report possible data loss')
     .option('--ignore-acl-errors', 'promote even if ACLs or quotas cannot be copied')
     .option('--http <host:port,...>', 'HTTP endpoints of the nodes (default: those that the brokers report)')

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander'
 import { parseSize } from '../byte-sizes.ts'
-import { alias, unsigned, positive, collect, withCluster } from './options.ts'
+import { alias, collect, positive, unsigned, withCluster, withConfirmation } from './options.ts'
 
 export function addServer(program: Command): void {
   program
@@ -172,12 +172,9 @@ export function addSecurity(program: Command): void {
 }
 
 export function addLog(program: Command): void {
-  program
-    .command('log')
-    .description('repair partition logs')
-    .command('repair <directory>')
+  const log = program.command('log').description('repair partition logs')
+  withConfirmation(log.command('repair <directory>'), 'show what would be lost, without changing anything')
     .description('repair the corrupt log in a partition directory that has no other replica; stop the node first')
-    .option('--dry-run', 'show what would be lost, without changing anything')
     .option('--json', 'print JSON')
     .action(async (dir, options) => (await import('../commands/log-repair.ts')).repairLog(dir, options))
 }

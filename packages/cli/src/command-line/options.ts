@@ -86,3 +86,8 @@ export function withDecoding(command: Command): Command {
 export function asksToDecode(command: Command): boolean {
   return command.getOptionValue('decode') === true || command.getOptionValueSource('registry') === 'cli'
 }
+
+/** The options of a destructive command. `dryRun` is the help text of `--dry-run`. */
+export function withConfirmation(command: Command, dryRun = 'show the effects, without changing anything'): Command {
+  return command.option('-y, --yes', 'do not ask for confirmation on a terminal').option('--dry-run', dryRun)
+}

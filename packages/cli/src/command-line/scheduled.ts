@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { asksToDecode, unsigned, withCluster, withDecoding } from './options.ts'
+import { asksToDecode, unsigned, withCluster, withConfirmation, withDecoding } from './options.ts'
 
 export function addScheduled(program: Command): void {
   const scheduled = program.command('scheduled').description('list, show, cancel and release scheduled records')
@@ -22,7 +22,7 @@ export function addScheduled(program: Command): void {
     .action(async (topic, id, options, command: Command) =>
       (await load()).showScheduled(topic, id, { ...options, decode: asksToDecode(command) }),
     )
-  reading('cancel <topic> <ids...>')
+  withConfirmation(reading('cancel <topic> <ids...>'))
     .description('cancel waiting records')
     .action(async (topic, ids, options) => (await load()).cancelScheduled(topic, ids, options))
   reading('release <topic> <ids...>')

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import { collect, registryOption, unsigned } from './options.ts'
+import { collect, registryOption, unsigned, withConfirmation } from './options.ts'
 
 /** Options of the commands that call a schema registry. */
 function withRegistry(command: Command): Command {
@@ -41,7 +41,7 @@ export function addSchema(program: Command): void {
     .action(async (subjects, options) =>
       (await import('../commands/schema-types.ts')).writeSchemaTypes(subjects, options),
     )
-  withRegistry(schema.command('delete <subject>'))
+  withRegistry(withConfirmation(schema.command('delete <subject>')))
     .description('soft-delete a subject; its records remain readable')
     .option('--version <number>', 'delete only this version', unsigned)
     .option('--permanent', 'delete permanently; its records can no longer be decoded')

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import { alias, unsigned, collectIntegers, collect, registryOption, withCluster } from './options.ts'
+import { alias, collect, collectIntegers, registryOption, unsigned, withCluster, withConfirmation } from './options.ts'
 
 export function addTopic(program: Command): void {
   const topic = program
@@ -29,7 +29,7 @@ export function addTopic(program: Command): void {
       const { unavailablePartitions } = await import('../commands/unavailable-partitions.ts')
       return unavailablePartitions(name, options)
     })
-  withCluster(topic.command('alter <name>'))
+  withCluster(withConfirmation(topic.command('alter <name>')))
     .description('change the settings or replication factor of a topic, or add partitions')
     .option('-p, --partitions <count>', 'new number of partitions', unsigned)
     .option('-r, --replication-factor <count>', 'new replication factor', unsigned)
@@ -51,12 +51,12 @@ export function addTopic(program: Command): void {
     .option('--cancel', 'cancel the reassignments of the topic, or of the partitions given with --partition N')
     .option('--wait', 'wait until the new replicas have caught up; fail if a move is cancelled')
     .action(async (name, options) => (await import('../commands/reassign.ts')).reassign(name, options))
-  withCluster(topic.command('elect [name]'))
+  withCluster(withConfirmation(topic.command('elect [name]')))
     .description('run a preferred leader election, for this topic or all topics')
     .option('-p, --partition <number>', 'only this partition; may be repeated', collectIntegers)
     .option('--unclean', 'allow out-of-sync replicas to lead offline partitions; records they lack are lost')
     .action(async (name, options) => (await import('../commands/topic-elect.ts')).electLeaders(name, options))
-  withCluster(topic.command('delete-records <name>'))
+  withCluster(withConfirmation(topic.command('delete-records <name>')))
     .description('delete the oldest records of a topic')
     .requiredOption(
       '--before <where>',
@@ -64,7 +64,7 @@ export function addTopic(program: Command): void {
     )
     .option('-p, --partition <number>', 'only this partition; may be repeated', collectIntegers)
     .action(async (name, options) => (await import('../commands/delete-records.ts')).deleteRecords(name, options))
-  withCluster(topic.command('delete <name>'))
+  withCluster(withConfirmation(topic.command('delete <name>')))
     .description('delete a topic and its records')
     .action(async (name, options) => (await load()).deleteTopic(name, options))
 }

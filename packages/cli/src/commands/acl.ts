@@ -1,5 +1,6 @@
 import { MillraceError } from '@millrace/base'
 import { type Acl, type AclFilter, aclsFor, type ApplicationKind, type NewAcl } from '@millrace/client'
+import { confirm, type ConfirmOptions } from '../confirm.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { note, print, printError, printJson, printTable } from '../output.ts'
@@ -69,9 +70,14 @@ export async function addAcls(options: AclOptions): Promise<void> {
 }
 
 /** Removes exactly the ACLs that the same options add. */
-export async function removeAcls(options: AclOptions): Promise<void> {
+export async function removeAcls(options: AclOptions & ConfirmOptions): Promise<void> {
   const acls = buildAcls(options)
   await withClient(options, async ({ admin }) => {
+    const effects = async () => {
+      const found = await Promise.all(acls.map((acl) => admin.acls.list(acl)))
+      return found.flat().map((acl) => `This ACL will be removed: ${aclText(acl)}.`)
+    }
+    if (!(await confirm(options, { question: 'Remove these ACLs?', effects }))) return
     const matches = await admin.acls.delete(acls)
     const removed = matches.flat()
     if (options.json === true) removed.forEach(printJson)

@@ -1,3 +1,4 @@
+import { confirm, type ConfirmOptions } from '../confirm.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { print, printJson, printTable, displayName } from '../output.ts'
@@ -25,9 +26,16 @@ export async function features(given: readonly string[], options: FeaturesOption
 }
 
 /** Finalizes an upgrade. It fails if a node is down or not upgraded, also in a dry run. */
-export async function finalize(options: FeaturesOptions): Promise<void> {
+export async function finalize(options: FeaturesOptions & ConfirmOptions): Promise<void> {
   const validateOnly = options.dryRun === true
-  const { previousLevel, level } = await withClient(options, ({ admin }) => admin.features.finalize({ validateOnly }))
+  const { previousLevel, level } = await withClient(options, async ({ admin }) => {
+    const effects = async () => {
+      const planned = await admin.features.finalize({ validateOnly: true })
+      return planned.previousLevel === planned.level ? [] : ['A rollback to an earlier version will be impossible.']
+    }
+    if (!validateOnly) await confirm(options, { question: 'Finalize the upgrade?', effects })
+    return admin.features.finalize({ validateOnly })
+  })
   const change = `the metadata level from ${previousLevel} to ${level}`
   if (options.json === true) printJson({ previousLevel, level, done: !validateOnly })
   else if (previousLevel === level) print(`The cluster is already finalized at metadata level ${level}.\n`)

@@ -1,5 +1,4 @@
 import { writeFile } from 'node:fs/promises'
-import { createInterface } from 'node:readline'
 import { countText, MillraceError, pluralize } from '@millrace/base'
 import {
   applyCluster,
@@ -17,9 +16,10 @@ import {
 } from '@millrace/operations'
 import { RegistryError } from '@millrace/registry'
 import { commandProcess } from '../command-process.ts'
+import { askYesOrNo } from '../confirm.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
-import { displayName, exactText, note, print, printError, printJson, watchReader, writeOut } from '../output.ts'
+import { displayName, exactText, note, print, printJson, watchReader, writeOut } from '../output.ts'
 import { namesRegistry, registryConnection, toCliError } from '../schemas/registry-access.ts'
 import { valueText } from '../setting-changes.ts'
 import { onShutdownSignal } from '../signals.ts'
@@ -144,11 +144,7 @@ async function ask({ changes, clusterId }: ClusterPlan, signal: AbortSignal): Pr
       'There is no terminal to ask for confirmation. Nothing was changed.',
       'Use --yes to apply the plan.',
     )
-  printError(`Apply ${pluralize(changes.length, 'change')} to cluster ${displayName(clusterId)}? [y/N] `)
-  const lines = createInterface({ input: stdin, signal })
-  const { value = '' } = await lines[Symbol.asyncIterator]().next()
-  lines.close()
-  return /^y(es)?$/i.test(value.trim())
+  return askYesOrNo(`Apply ${pluralize(changes.length, 'change')} to cluster ${clusterId}?`, signal)
 }
 
 const SIGNS = { create: '+', update: '~', delete: '-' } as const

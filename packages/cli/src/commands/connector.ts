@@ -1,9 +1,10 @@
-import { commandText, credentialsInUrl, MillraceError, parseProperties } from '@millrace/base'
+import { commandText, credentialsInUrl, MillraceError, parseProperties, pluralize } from '@millrace/base'
 import { clientConfig } from '@millrace/client'
 import { passwordOrToken } from '@millrace/client/internal'
 import { isPublicSetting } from '@millrace/operations'
 import { givenSettings } from '../client-settings.ts'
 import { commandProcess } from '../command-process.ts'
+import { confirm, type ConfirmOptions } from '../confirm.ts'
 import { UsageError } from '../failure.ts'
 import { note, print, printError, printJson, printTable, displayName } from '../output.ts'
 import { exposedSecrets } from '../secrets.ts'
@@ -159,6 +160,20 @@ export async function changeConnector(name: string, action: Action, options: Wor
     action === 'delete' ? { method: 'DELETE', path } : { method: 'PUT', path: `${path}/${action}` },
   )
   printDone(options, name, DONE[action])
+}
+
+/** Deletes a connector after a confirmation. */
+export async function deleteConnector(name: string, options: WorkerOptions & ConfirmOptions): Promise<void> {
+  const effects = async () => {
+    const { type, tasks } = await requestJson<ConnectorStatus>(options, {
+      path: `/connectors/${encodeURIComponent(name)}/status`,
+    })
+    return [
+      `The ${type} connector ${name} will stop its ${pluralize(tasks.length, 'task')} and lose its configuration. Its offsets stay.`,
+    ]
+  }
+  if (await confirm(options, { question: `Delete connector ${name}?`, effects }))
+    await changeConnector(name, 'delete', options)
 }
 
 function printDone({ json }: WorkerOptions, connector: string, what: string): void {

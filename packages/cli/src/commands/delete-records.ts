@@ -1,11 +1,13 @@
 import type { Client, RecordDeletion, StartPosition } from '@millrace/client'
+import { confirm, type ConfirmOptions, showsEffects } from '../confirm.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { printJson, printTable } from '../output.ts'
 import { boundaryOffsets } from '../boundary-offsets.ts'
 import { startPosition } from '../start-position.ts'
+import { recordDeletionEffects, requireSameTopic } from '../topic-effects.ts'
 
-interface DeleteOptions extends ClusterOptions {
+interface DeleteOptions extends ClusterOptions, ConfirmOptions {
   readonly before: string
   readonly partition?: readonly number[]
 }
@@ -14,7 +16,8 @@ interface DeleteOptions extends ClusterOptions {
 export async function deleteRecords(topic: string, options: DeleteOptions): Promise<void> {
   const before = startPosition('--before', options.before)
   await withClient(options, async ({ admin }) => {
-    const all = (await admin.describeTopic(topic)).partitions.map(({ partition }) => partition)
+    const described = await admin.describeTopic(topic)
+    const all = described.partitions.map(({ partition }) => partition)
     const partitions = options.partition ?? all
     if (typeof before === 'object' && 'offset' in before && partitions.length > 1)
       throw new UsageError(
@@ -22,6 +25,9 @@ export async function deleteRecords(topic: string, options: DeleteOptions): Prom
         'Name one with --partition, or use a time.',
       )
     const deletions = await planDeletions(admin, { topic, partitions, before })
+    const effects = () => recordDeletionEffects(admin, topic, deletions)
+    if (!(await confirm(options, { question: 'Delete these records?', effects }))) return
+    if (showsEffects(options)) await requireSameTopic(admin, described)
     const first = await admin.deleteRecordsOf(deletions)
     const rows = deletions.map(({ partition }, at) => ({ topic, partition, earliest: first[at] as number }))
     if (options.json === true) for (const row of rows) printJson(row)

@@ -1,6 +1,7 @@
-import { commandText, pluralize, MillraceError } from '@millrace/base'
+import { commandText, MillraceError, pluralize, sum } from '@millrace/base'
 import type { Admin, GroupDescription, NewOffset, TopicPartition } from '@millrace/client'
 import { planOffsets } from '@millrace/operations'
+import { confirm, type ConfirmOptions } from '../confirm.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { kafkaLines, print, printError, printJson, displayName } from '../output.ts'
@@ -15,9 +16,8 @@ import {
   parseTarget,
 } from './group-targets.ts'
 
-interface ResetOptions extends ClusterOptions, TargetOptions, ScopeOptions {
-  readonly dryRun?: boolean
-  /** The default. Accepted because scripts for Kafka's tool use it. */
+interface ResetOptions extends ClusterOptions, TargetOptions, ScopeOptions, ConfirmOptions {
+  /** The confirmation of Kafka's tool, which counts as `yes`. */
   readonly execute?: boolean
   /** Print the new offsets as lines for `--from-file`. */
   readonly export?: boolean
@@ -38,9 +38,25 @@ export async function resetOffsets(groupId: string, options: ResetOptions): Prom
     const committed = await groups.offsets(groupId)
     const topicPartitions = scope === null ? [] : await selectPartitions(admin, groupId, { scope, committed })
     const plan = await planned(admin, target, { topicPartitions, committed })
+    if (options.dryRun !== true && options.execute !== true)
+      await confirm(options, {
+        question: `Reset the offsets of group ${groupId}?`,
+        effects: () => resetEffects(committed, plan),
+      })
     if (options.dryRun !== true) await groups.alterOffsets(groupId, plan)
     await printPlan(groupId, plan, options)
     if (options.dryRun !== true && options.json !== true) printReplaced(committed, plan)
+  })
+}
+
+function resetEffects(committed: readonly NewOffset[], plan: readonly NewOffset[]): readonly string[] {
+  const before = new Map(committed.map((position) => [text(position), position.offset]))
+  return [...Map.groupBy(plan, ({ topic }) => topic)].flatMap(([topic, positions]) => {
+    const shifts = positions.map((position) => position.offset - (before.get(text(position)) ?? position.offset))
+    return Object.entries({ skip: 1, repeat: -1 }).flatMap(([verb, sign]) => {
+      const records = sum(shifts.map((shift) => Math.max(0, sign * shift)))
+      return records === 0 ? [] : `The group will ${verb} up to ${pluralize(records, 'record')} of topic ${topic}.`
+    })
   })
 }
 

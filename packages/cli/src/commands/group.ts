@@ -1,5 +1,6 @@
-import { MillraceError } from '@millrace/base'
-import type { GroupListing } from '@millrace/client'
+import { listText, MillraceError, pluralize } from '@millrace/base'
+import type { Admin, GroupListing } from '@millrace/client'
+import { confirm, type ConfirmOptions, orUnknown } from '../confirm.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { kafkaLines, print, printError, printJson, displayName } from '../output.ts'
@@ -66,9 +67,11 @@ function parseChoices(option: string, given: true | string | undefined, known: r
 }
 
 /** Deletes the groups. If one cannot be deleted the others are deleted all the same, and the command fails. */
-export async function deleteGroups(names: readonly string[], options: ClusterOptions): Promise<void> {
+export async function deleteGroups(names: readonly string[], options: ClusterOptions & ConfirmOptions): Promise<void> {
   const groupIds = [...new Set(names)]
   await withClient(options, async ({ admin }) => {
+    const effects = () => orUnknown('Their offsets', deletionEffects(admin, groupIds))
+    if (!(await confirm(options, { question: `Delete ${pluralize(groupIds.length, 'group')}?`, effects }))) return
     const failures = await Promise.all(
       groupIds.map((groupId) =>
         admin.groups.delete(groupId).then(
@@ -94,4 +97,19 @@ export async function deleteGroups(names: readonly string[], options: ClusterOpt
         fix: first.fix ?? 'Check the logs of the brokers.',
       })
   })
+}
+
+async function deletionEffects(admin: Admin, groupIds: readonly string[]): Promise<readonly string[]> {
+  const groups = await admin.groups.describe(groupIds)
+  return Promise.all(
+    groups.map(async ({ groupId, type, state, members }) => {
+      if (state === 'Dead') return `Group ${groupId} does not exist.`
+      if (members.length > 0)
+        return `Group ${groupId} has ${pluralize(members.length, 'member')}, so it cannot be deleted.`
+      const offsets = await (type === 'share' ? admin.shareGroups : admin.groups).offsets(groupId)
+      const topics = [...new Set(offsets.map(({ topic }) => topic))]
+      if (topics.length === 0) return `Group ${groupId} has no offsets.`
+      return `Group ${groupId} will lose its offsets in ${listText(topics)}. If it starts again, it will repeat or skip records.`
+    }),
+  )
 }

@@ -4,17 +4,14 @@ import { basename, resolve } from 'node:path'
 import { lockDirectory, NodeDisk } from '@millrace/runtime'
 import { type LogRepair, repairPartitionLog } from '@millrace/server'
 import { commandProcess } from '../command-process.ts'
+import { confirm, type ConfirmOptions } from '../confirm.ts'
 import { UsageError } from '../failure.ts'
 import { print, printJson, watchReader } from '../output.ts'
 import { withProgramName } from '../program-name.ts'
 
-interface RepairOptions {
-  readonly dryRun?: boolean
-  readonly json?: boolean
-}
-
 /** Repairs the corrupt log in a partition directory. */
-export async function repairLog(given: string, { dryRun = false, json = false }: RepairOptions): Promise<void> {
+export async function repairLog(given: string, options: ConfirmOptions): Promise<void> {
+  const { dryRun = false, json = false } = options
   watchReader({ outlivesReader: true })
   const dir = resolve(given)
   const [name, topic, partition] = /^(.+)-(\d+)(?:\+[0-9a-f]+)?$/.exec(basename(dir)) ?? []
@@ -23,14 +20,23 @@ export async function repairLog(given: string, { dryRun = false, json = false }:
       `${given} is not a partition directory.`,
       'Specify a directory in log.dirs named TOPIC-PARTITION, such as data/orders-0.',
     )
-  const request = { disk: new NodeDisk(), dir, dryRun, onProgress: showProgress }
-  const repair = await repairPartitionLog(request, lockDirectory)
-  if (commandProcess().stderr.isTTY) commandProcess().stderr.write('\r\u001b[K')
+  const effects = async () => {
+    const planned = await runRepair({ dir, dryRun: true })
+    return planned.kind === 'whole' ? [] : [formatRepair(name, planned, true).trimEnd()]
+  }
+  if (!dryRun) await confirm(options, { question: `Repair ${name}?`, effects })
+  const repair = await runRepair({ dir, dryRun })
   if (json) return printJson({ partition: name, dryRun, ...toJson(repair) })
   print(formatRepair(name, repair, dryRun))
   if (dryRun || repair.kind === 'whole') return
   const elect = `millrace topic elect ${commandText(topic)} --partition ${partition} --unclean`
   print(withProgramName(`Start the node. If the partition has no leader then, run:\n  ${elect}\n`))
+}
+
+async function runRepair(request: { readonly dir: string; readonly dryRun: boolean }): Promise<LogRepair> {
+  const repair = await repairPartitionLog({ ...request, disk: new NodeDisk(), onProgress: showProgress }, lockDirectory)
+  if (commandProcess().stderr.isTTY) commandProcess().stderr.write('\r\u001b[K')
+  return repair
 }
 
 function showProgress(bytes: number, total: number): void {

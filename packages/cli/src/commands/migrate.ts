@@ -17,6 +17,7 @@ import {
   verifyMove,
 } from '@millrace/migration'
 import { commandProcess } from '../command-process.ts'
+import { confirm, type ConfirmOptions } from '../confirm.ts'
 import { withClient } from '../connect.ts'
 import { type MigrateOptions, matchMirrorTopics, withClusters } from '../migration/clusters.ts'
 import { nodeViews } from '../migration/node-views.ts'
@@ -27,7 +28,7 @@ interface StartOptions extends MigrateOptions {
   readonly prefix?: string
 }
 
-interface PromoteOptions extends MigrateOptions {
+interface PromoteOptions extends MigrateOptions, ConfirmOptions {
   readonly http?: string
   readonly dryRun?: boolean
   readonly ignoreAclErrors?: boolean
@@ -164,6 +165,8 @@ async function promoteLost(names: readonly string[], options: PromoteOptions): P
       else print(lossText(loss))
     }
     if (options.dryRun === true) return
+    const effects = () => (topics.length === 0 ? [] : ['Records that only the source has will never be copied.'])
+    await confirm(options, { question: `Promote ${pluralize(topics.length, 'topic')} without the source?`, effects })
     const promoted = await promoteWithoutSource(
       target,
       all.map(({ name }) => name),

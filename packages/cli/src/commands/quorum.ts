@@ -2,6 +2,7 @@ import { durationText, MillraceError } from '@millrace/base'
 import { parseList } from '@millrace/settings'
 import type { Admin } from '@millrace/client'
 import { quorumMembers } from '@millrace/operations'
+import { confirm, type ConfirmOptions } from '../confirm.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { print, printJson, printTable } from '../output.ts'
 
@@ -65,7 +66,7 @@ async function isOnlyBroker(admin: Admin, id: number): Promise<boolean> {
 }
 
 /** Removes a controller from the voters, whether it runs or not. */
-export async function removeController(id: number, options: ClusterOptions): Promise<void> {
+export async function removeController(id: number, options: ClusterOptions & ConfirmOptions): Promise<void> {
   await withClient(options, async ({ admin }) => {
     const { voters, observers } = await admin.quorum.describe()
     const voter = voters.find((one) => one.id === id)
@@ -77,6 +78,11 @@ export async function removeController(id: number, options: ClusterOptions): Pro
       throw new MillraceError('REQUEST_REFUSED', `Controller ${id} is not a voter.`, {
         fix: `The voters are ${voters.map((one) => one.id).join(', ')}.`,
       })
+    const others = voters.filter((other) => other !== voter).map((other) => other.id)
+    const effects = () => [
+      `The cluster will depend on a majority of the remaining voters: ${others.join(', ') || 'none'}.`,
+    ]
+    if (!(await confirm(options, { question: `Remove controller ${id}?`, effects }))) return
     await admin.quorum.removeVoter({ id, directoryId: voter.directoryId })
     report(options, { id, directoryId: voter.directoryId, removed: true }, 'is no longer a voter')
   })

@@ -2,6 +2,7 @@ import { MillraceError } from '@millrace/base'
 import type { Admin, ClientQuotas, QuotaEntity } from '@millrace/client'
 import { parseRate } from '../byte-sizes.ts'
 import { positive } from '../command-line/options.ts'
+import { confirm, type ConfirmOptions } from '../confirm.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { print, printError, printJson, printTable, displayName } from '../output.ts'
@@ -63,7 +64,7 @@ function parseLimit(name: string, text: string): number {
 }
 
 /** Removes some limits of an entity, or all that it has. */
-export async function removeQuotas(names: readonly string[], options: EntityOptions): Promise<void> {
+export async function removeQuotas(names: readonly string[], options: EntityOptions & ConfirmOptions): Promise<void> {
   const entity = oneEntity(options)
   names.forEach(checkName)
   await withClient(options, async ({ admin }) => {
@@ -75,6 +76,11 @@ export async function removeQuotas(names: readonly string[], options: EntityOpti
       throw new MillraceError('REQUEST_REFUSED', `There is no such quota for ${formatEntity(entity)}.${detail}`, {
         fix: 'List the quotas: millrace quota list',
       })
+    const effects = () =>
+      removed.map(
+        (name) => `The ${name} of ${valueText(name, before[name])} will no longer apply to ${formatEntity(entity)}.`,
+      )
+    if (!(await confirm(options, { question: 'Remove these quotas?', effects }))) return
     await admin.quotas.alter([{ entity, quotas: Object.fromEntries(removed.map((name) => [name, null])) }])
     if (options.json === true) return printJson({ ...entity, removed })
     print(`Removed ${removed.join(', ')} for ${formatEntity(entity)}.\n`)

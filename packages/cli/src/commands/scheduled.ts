@@ -9,6 +9,7 @@ import {
   type ScheduleSummary,
   type UnreadPart,
 } from '@millrace/scheduler'
+import { confirm, type ConfirmOptions } from '../confirm.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { displayName, note, print, printJson, printTable, writeOut } from '../output.ts'
@@ -86,11 +87,21 @@ export async function showScheduled(topic: string, id: string, options: ReadOpti
 }
 
 /** Cancels nothing if one of the IDs is not waiting. A user who may only write cannot know that. */
-export async function cancelScheduled(topic: string, given: readonly string[], options: ReadOptions): Promise<void> {
+export async function cancelScheduled(
+  topic: string,
+  given: readonly string[],
+  options: ReadOptions & ConfirmOptions,
+): Promise<void> {
   const ids = [...new Set(given)]
   await withClient(options, async (client) => {
     const reader = await unlessDenied(readWith(client, { topic, ids }, options))
     reader?.close()
+    const effects = () =>
+      ids.map((id) => {
+        const dueMs = reader?.dueMs(id) ?? null
+        return `Record ${id}${dueMs === null ? '' : ` (due ${timeText(dueMs)})`} will not be delivered to ${topic}.`
+      })
+    if (!(await confirm(options, { question: `Cancel ${pluralize(ids.length, 'record')}?`, effects }))) return
     const producer = client.producer()
     await Promise.all(ids.map((scheduleId) => producer.cancel({ topic, scheduleId })))
     if (reader === null) note(`The IDs were not checked, because this user may not read the schedule of ${topic}.`)

@@ -1,6 +1,7 @@
 import { commandText, isRetriable, type MillraceError } from '@millrace/base'
 import { type RegisteredSchema, RegistryError, SchemaError, type SchemaRegistry } from '@millrace/registry'
 import { commandProcess } from '../command-process.ts'
+import { confirm, type ConfirmOptions } from '../confirm.ts'
 import { report, UsageError } from '../failure.ts'
 import { exactText, note, print, printError, printJson, printTable, displayName } from '../output.ts'
 import { type GivenOptions, givenSchemas, toRegister } from '../schemas/given-schemas.ts'
@@ -112,7 +113,7 @@ export async function eachSchema(
   }
 }
 
-export interface DeleteOptions extends RegistryOptions {
+export interface DeleteOptions extends RegistryOptions, ConfirmOptions {
   readonly version?: number
   readonly permanent?: boolean
   readonly ifExists?: boolean
@@ -126,6 +127,14 @@ const DELETED: ReadonlySet<number> = new Set([40404, 40406])
 export async function deleteSchema(subject: string, options: DeleteOptions): Promise<void> {
   const { version, permanent = false, ifExists = false, json } = options
   await withRegistry(options, async ({ admin }) => {
+    const what = version === undefined ? displayName(subject) : `version ${version} of ${displayName(subject)}`
+    const effects = () => [
+      `Producers will no longer find ${what} in the registry.`,
+      permanent
+        ? 'Records that were written with it can never be decoded again, unless another subject has the same schema.'
+        : 'Records that were written with it stay readable.',
+    ]
+    if (!(await confirm(options, { question: `Delete ${what}?`, effects }))) return
     const step = async (last: boolean): Promise<boolean> => {
       try {
         if (version === undefined) await admin.deleteSubject(subject, { permanent: last })
@@ -140,7 +149,6 @@ export async function deleteSchema(subject: string, options: DeleteOptions): Pro
     }
     const wasThere = await step(false)
     const deleted = permanent ? await step(true) : wasThere
-    const what = version === undefined ? displayName(subject) : `version ${version} of ${displayName(subject)}`
     if (json === true) return printJson({ subject, ...(version !== undefined && { version }), permanent, deleted })
     if (!deleted) return print(`There is no ${what}.\n`)
     if (permanent) return print(`Deleted ${what} permanently.\n`)

@@ -1,14 +1,16 @@
-import { viewCluster } from '@millrace/operations'
+import { describeTopicRisks, viewCluster } from '@millrace/operations'
 import { commandText, durationText, ErrorCode, inheritingCompanions, pluralize, sizeText } from '@millrace/base'
-import { type Client, KafkaError, type RemoteLog, type TopicMetadata } from '@millrace/client'
+import { type Client, isAuthorizationError, KafkaError, type RemoteLog, type TopicMetadata } from '@millrace/client'
 import { parseBoolean } from '@millrace/settings'
 import { newReplicas } from '../balance/replication-factor.ts'
+import { confirm, type ConfirmOptions, showsEffects } from '../confirm.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { partlyDone, UsageError } from '../failure.ts'
 import { note, print, printError, printJson, printTable, displayName } from '../output.ts'
 import { withProgramName } from '../program-name.ts'
 import { changeLine, parseChanges, previewChanges, type SettingOptions } from '../setting-changes.ts'
 import { parseSettings } from '../setting-units.ts'
+import { requireSameTopic, topicDeletionEffects } from '../topic-effects.ts'
 
 interface CreateOptions extends ClusterOptions {
   readonly partitions?: number
@@ -174,7 +176,7 @@ async function withOffsets(
   return { ...partition, ...(await client.admin.offsets(topic, partition.partition).catch(() => none)) }
 }
 
-interface AlterOptions extends ClusterOptions, SettingOptions {
+interface AlterOptions extends ClusterOptions, SettingOptions, ConfirmOptions {
   readonly partitions?: number
   readonly replicationFactor?: number
 }
@@ -195,6 +197,8 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
     const before = (partitions ?? factor) === undefined ? [] : (await admin.describeTopic(name)).partitions
     if (factor !== undefined) await checkFactor(admin, name, { factor, minInSync: changes['min.insync.replicas'] })
     if (partitions !== undefined && hasSettings) await admin.alterTopicConfigs(name, changes, { validateOnly: true })
+    const effects = () => alterationEffects(admin, name, options)
+    if (!(await confirm(options, { question: `Change topic ${name}?`, effects }))) return
     // If a command was interrupted between the two, rerunning it does the rest.
     const grows = partitions !== undefined && before.length !== partitions
     // New partitions first, because a quota or a missing broker can still prevent them.
@@ -226,6 +230,23 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
     if (moves.length > 0)
       note(`Its replicas are being reassigned. To check progress: millrace topic reassign ${commandText(name)}`)
   })
+}
+
+/** Checks a change, and says what it would lose. */
+async function alterationEffects(
+  admin: Client['admin'],
+  name: string,
+  options: AlterOptions,
+): Promise<readonly string[]> {
+  const { partitions } = options
+  const changes = parseChanges(options)
+  if (Object.keys(changes).length > 0) await admin.alterTopicConfigs(name, changes, { validateOnly: true })
+  const risks = await describeTopicRisks(admin, name, { changes, partitions }).catch((error: unknown) => {
+    // A change of settings needs no permission to describe the topic.
+    if (!isAuthorizationError(error)) throw error
+    return ['the effects are unknown, because this user may not describe it']
+  })
+  return risks.map((risk) => `Topic ${name}: ${risk}.`)
 }
 
 /** Reassigns a topic and the companions that hold its records. Resolves with the moves of the topic itself. */
@@ -272,8 +293,15 @@ async function checkFactor(
     )
 }
 
-export async function deleteTopic(name: string, options: ClusterOptions): Promise<void> {
-  await withClient(options, async ({ admin }) => {
+export async function deleteTopic(name: string, options: ClusterOptions & ConfirmOptions): Promise<void> {
+  await withClient(options, async (client) => {
+    const { admin } = client
+    if (showsEffects(options)) {
+      const topic = await admin.describeTopic(name)
+      const effects = () => topicDeletionEffects(client, topic)
+      if (!(await confirm(options, { question: `Delete topic ${name}?`, effects }))) return
+      await requireSameTopic(admin, topic)
+    }
     await admin.deleteTopic(name)
     if (options.json === true) printJson({ topic: name, deleted: true })
     else print(`Deleted topic ${name}.\n`)

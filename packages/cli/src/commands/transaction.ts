@@ -1,5 +1,6 @@
-import { commandText, parseDuration, durationText, MillraceError } from '@millrace/base'
+import { commandText, durationText, listText, MillraceError, parseDuration } from '@millrace/base'
 import type { Admin, PartitionTransaction, TransactionDescription } from '@millrace/client'
+import { confirm, type ConfirmOptions } from '../confirm.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { print, printError, printJson, printTable, displayName } from '../output.ts'
@@ -18,7 +19,7 @@ interface ListOptions extends ClusterOptions {
 }
 
 /** Transactional ids, or partitions. */
-interface ChoiceOptions extends ClusterOptions {
+interface ChoiceOptions extends ClusterOptions, ConfirmOptions {
   readonly topic?: readonly string[]
 }
 
@@ -100,8 +101,9 @@ export async function abortTransactions(ids: readonly string[], options: ChoiceO
   )
 }
 
-async function abortByIds(admin: Admin, ids: readonly string[], { json }: ClusterOptions): Promise<void> {
-  const idle = (await admin.transactions.describe(ids)).filter(({ startedAt }) => startedAt === null)
+async function abortByIds(admin: Admin, ids: readonly string[], options: ChoiceOptions): Promise<void> {
+  const found = await admin.transactions.describe(ids)
+  const idle = found.filter(({ startedAt }) => startedAt === null)
   // To fence a producer without a transaction would stop it for nothing.
   if (idle.length > 0)
     throw new MillraceError(
@@ -109,9 +111,15 @@ async function abortByIds(admin: Admin, ids: readonly string[], { json }: Cluste
       `No transaction of ${idle.map(({ transactionalId }) => displayName(transactionalId)).join(', ')} is open.`,
       { fix: 'List open transactions: millrace transaction list --state ongoing' },
     )
+  const effects = () =>
+    found.map(({ transactionalId, partitions }) => {
+      const topics = listText([...new Set(partitions.map(({ topic }) => topic))])
+      return `The producer of ${transactionalId} will be fenced, and lose its uncommitted records in ${topics}.`
+    })
+  if (!(await confirm(options, { question: 'Abort these transactions?', effects }))) return
   await admin.transactions.fenceProducers(ids)
   for (const transactionalId of ids)
-    if (json === true) printJson({ transactionalId, aborted: true })
+    if (options.json === true) printJson({ transactionalId, aborted: true })
     else print(`Aborted the transaction of ${displayName(transactionalId)}, and fenced its producer.\n`)
 }
 
@@ -125,6 +133,12 @@ async function abortHanging(admin: Admin, options: ChoiceOptions): Promise<void>
     throw new MillraceError('REQUEST_REFUSED', 'The hanging transaction is too recent to abort.', {
       fix: `Wait until its last write is ${durationText(maxTimeoutMs)} old (transaction.max.timeout.ms). Until then its coordinator may still be starting.`,
     })
+  const effects = () =>
+    hanging.map(
+      ({ topic, partition, producerId, firstOffset }) =>
+        `Producer ${producerId} will lose its records in ${topic}-${partition}, from offset ${firstOffset} on.`,
+    )
+  if (!(await confirm(options, { question: 'Abort these transactions?', effects }))) return
   await admin.transactions.abort(hanging)
   for (const { topic, partition, producerId, firstOffset } of hanging)
     if (options.json === true) printJson({ topic, partition, producerId, firstOffset, aborted: true })

@@ -1,5 +1,6 @@
 import type { ScramMechanism } from '@millrace/client'
 import { MillraceError } from '@millrace/base'
+import { confirm, type ConfirmOptions } from '../confirm.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { partlyDone } from '../failure.ts'
 import { printError, printJson, printTable, displayName } from '../output.ts'
@@ -48,7 +49,7 @@ export async function addUser(user: string, options: AddUserOptions): Promise<vo
 }
 
 /** Removes a user, or one mechanism. */
-export async function removeUser(user: string, options: UserOptions): Promise<void> {
+export async function removeUser(user: string, options: UserOptions & ConfirmOptions): Promise<void> {
   await withClient(options, async ({ admin }, { sasl }) => {
     const credentials = (await admin.scram.list()).find((one) => one.user === user)?.credentials ?? []
     const mechanisms = selectedMechanisms(options).filter((name) =>
@@ -67,6 +68,10 @@ export async function removeUser(user: string, options: UserOptions): Promise<vo
       printError(
         `This command is authenticated as ${displayName(user)}. No password of ${displayName(user)} will be valid afterwards, including one in the node settings.\n`,
       )
+    const effects = () => [
+      `Clients will no longer be able to log in as ${user} with ${mechanisms.join(' or ')}. The ACLs of the user stay.`,
+    ]
+    if (!(await confirm(options, { question: `Remove user ${user}?`, effects }))) return
     // The mechanism of this command last, because it may have to connect again.
     mechanisms.sort((a, b) => Number(a === sasl?.mechanism) - Number(b === sasl?.mechanism))
     await forEach(mechanisms, `${user} was removed`, (mechanism) => admin.scram.delete([{ user, mechanism }]))

@@ -39,3 +39,4 @@ export type {
 } from './apply/types.ts'
 export { inferSchemaType } from './schema-type.ts'
 export { isPublicSetting } from './secret-settings.ts'
+export { describeTopicRisks } from './apply/resources/topic-risks.ts'

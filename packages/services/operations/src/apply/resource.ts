@@ -47,7 +47,7 @@ export interface Operation<Item> {
 
 export interface StepRisk extends Risk {
   /** Counts the affected records; null if they are unknown. */
-  count?(target: Target): Promise<number | null>
+  count?(target: Pick<Target, 'admin'>): Promise<number | null>
 }
 
 /** A change, and how to make it. */

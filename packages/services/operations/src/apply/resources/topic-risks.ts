@@ -1,5 +1,5 @@
 // Which changes of a topic destroy data or move keys, and how much. A risk does not depend on its figure: an empty topic may have records a moment later.
-import { durationText, sizeText, sum } from '@millrace/base'
+import { durationText, pluralize, sizeText, sum } from '@millrace/base'
 import type { Admin, ConfigEntry, TopicMetadata, TopicPartition } from '@millrace/client'
 import { TOPIC_KEYS } from '@millrace/settings'
 import { describeLogDirs } from '../../cluster-view.ts'
@@ -145,4 +145,33 @@ export function settingRisks(
   if (before.isBackedUp && !after.isBackedUp)
     risks.push({ type: 'data-loss', message: 'new restore points omit its untiered records' })
   return risks
+}
+
+interface TopicChange {
+  /** The new settings. Null restores the default. */
+  readonly changes: Readonly<Record<string, string | null>>
+  readonly partitions?: number | undefined
+}
+
+/** The risks of changing one topic without a cluster file, as clauses. Rejects if the partition count is invalid. */
+export async function describeTopicRisks(
+  admin: Admin,
+  name: string,
+  { changes, partitions }: TopicChange,
+): Promise<readonly string[]> {
+  const topic = await admin.describeTopic(name)
+  const fields = Object.entries(changes).map(([key, to]) => ({ name: key, from: null, to }))
+  const [entries = []] =
+    fields.length === 0 ? [] : await admin.configs.describe([{ type: 'topic', name }], { synonyms: true })
+  const risks = [...settingRisks(topic, entries, fields)]
+  if (partitions !== undefined && partitions !== topic.partitions.length) {
+    await admin.createPartitions(name, partitions, { validateOnly: true })
+    risks.push(routingRisk(topic.partitions.length, partitions))
+  }
+  return Promise.all(
+    risks.map(async (risk) => {
+      const records = (await risk.count?.({ admin }).catch(() => null)) ?? null
+      return records === null ? risk.message : `${risk.message} (about ${pluralize(records, 'record')} now)`
+    }),
+  )
 }

@@ -1,0 +1,58 @@
+import { createInterface } from 'node:readline'
+import { MillraceError } from '@millrace/base'
+import { commandProcess } from './command-process.ts'
+import { displayName, note, print, printError, printJson } from './output.ts'
+import { withProgramName } from './program-name.ts'
+
+/** The options of every destructive command. */
+export interface ConfirmOptions {
+  readonly yes?: boolean
+  readonly dryRun?: boolean
+  readonly json?: boolean
+}
+
+interface Confirmation {
+  /** For example `Delete topic orders?`. */
+  readonly question: string
+  /**
+   * Returns sentences that say what will be lost and who uses it, or none if the change is harmless. It is not called
+   * for scripts, which therefore need no further requests or permissions.
+   */
+  readonly effects: () => readonly string[] | Promise<readonly string[]>
+}
+
+/** Whether the command shows its effects first, either as a dry run or to a person who can see and answer a question. */
+export function showsEffects({ yes, dryRun }: ConfirmOptions): boolean {
+  const { stdin, stderr } = commandProcess()
+  return dryRun === true || (yes !== true && stdin.isTTY && stderr.isTTY)
+}
+
+/** Resolves with true if the command may make its change, and with false after a dry run. Rejects if the user declines. */
+export async function confirm(options: ConfirmOptions, confirmation: Confirmation): Promise<boolean> {
+  if (!showsEffects(options)) return true
+  const effects = await confirmation.effects()
+  const text = effects.map((effect) => `${withProgramName(displayName(effect))}\n`).join('')
+  if (options.dryRun === true) {
+    if (options.json === true) printJson({ dryRun: true, effects })
+    else print(text)
+    note('Dry run: nothing was changed.')
+    return false
+  }
+  printError(text)
+  if (effects.length === 0 || (await askYesOrNo(confirmation.question))) return true
+  throw new MillraceError('REQUEST_REFUSED', 'Nothing was changed.')
+}
+
+/** Asks on standard error. The end of the input counts as no. */
+export async function askYesOrNo(question: string, signal?: AbortSignal): Promise<boolean> {
+  printError(`${displayName(question)} [y/N] `)
+  const lines = createInterface({ input: commandProcess().stdin, signal })
+  const { value = '' } = await lines[Symbol.asyncIterator]().next()
+  lines.close()
+  return /^y(es)?$/i.test(value.trim())
+}
+
+/** The sentences of a lookup, or one that says why they are missing. A user may delete more than they may describe. */
+export function orUnknown(what: string, lookup: Promise<readonly string[]>): Promise<readonly string[]> {
+  return lookup.catch((error: Error) => [`${what} are unknown: ${error.message}`])
+}
