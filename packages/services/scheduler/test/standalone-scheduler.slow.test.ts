@@ -4,6 +4,7 @@ import { createTestCluster } from '@millrace/testing'
 import { afterAll, expect, test, vi } from 'vitest'
 import { QUICK_COORDINATORS } from '../../../node/testing/test/quick-groups.ts'
 import { PROCESS_CLOCK, type StandaloneDeps, StandaloneScheduler } from '../src/index.ts'
+import { ensureCompanion } from '../src/topics.ts'
 
 const cluster = await createTestCluster({ properties: QUICK_COORDINATORS, timeoutMs: 120_000 })
 afterAll(() => cluster.close())
@@ -84,4 +85,15 @@ test('a schedule topic with retention or several partitions is refused', async (
       wide: expect.stringContaining('has 2 partitions'),
       missing: expect.stringContaining('does not exist'),
     })
+})
+
+test('companions that a scheduler creates inherit min.insync.replicas', async () => {
+  await admin.createTopic({ name: 'durable', configs: { 'min.insync.replicas': '2' } })
+  // The nodes create no companion for a missing target, like Apache Kafka for any target.
+  for (const name of ['__scheduled.gone', '__undeliverable.gone']) {
+    await ensureCompanion(cluster.client, name, { from: 'durable' })
+    expect(await admin.topicConfigs(name)).toContainEqual(
+      expect.objectContaining({ name: 'min.insync.replicas', value: '2' }),
+    )
+  }
 })
