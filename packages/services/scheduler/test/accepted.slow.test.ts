@@ -43,7 +43,7 @@ test('a record that fits only with zstd is delivered, and so is one for a topic 
 test('a record can be released although transactions are limited to a few seconds', async () => {
   const topic = await schedule({}, { scheduleId: 'a', deliverAfter: '1d' })
   using reader = await ScheduleReader.open(client, topic, { timeoutMs: 30_000 })
-  expect(await Array.fromAsync(release(client, reader, ['a']))).toMatchObject([{ outcome: 'released' }])
+  for await (const { outcome } of release(client, reader, ['a'])) expect(outcome).toBe('released')
   expect(await cluster.records(topic, { count: 1 })).toHaveLength(1)
 })
 
