@@ -1,6 +1,6 @@
 import { createTestCluster } from '@millrace/testing'
 import { afterAll, expect, test } from 'vitest'
-import { applyCluster, exportCluster, planCluster } from '../../src/index.ts'
+import { applyCluster, planCluster } from '../../src/index.ts'
 import { connectTo, run } from '../command.ts'
 import { temporaryFiles } from './fixtures.ts'
 
@@ -13,7 +13,7 @@ test('a file declares retry topics, but neither compacts them nor declares a sch
   const topics = { '__retry.a.b': { partitions: 3 }, '__retry.a_b': { partitions: 2 } }
   await applyCluster(write({ topics }), target)
   expect((await planCluster(write({ topics }), target)).changes).toEqual([])
-  expect((await exportCluster(target)).document).toMatchObject({ topics })
+  expect((await cluster.client.admin.describeTopic('__retry.a_b')).partitions).toHaveLength(2)
   const compacted = write('topics: { __retry.c: { configs: { cleanup.policy: compact } } }')
   await expect(planCluster(compacted, target)).rejects.toThrow('must have cleanup.policy: delete')
   await expect(planCluster(write('topics: { __scheduled.c: }'), target)).rejects.toThrow('is internal')

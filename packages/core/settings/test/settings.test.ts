@@ -44,8 +44,8 @@ describe('the declarations', () => {
       'segment.ms': '604800000',
       'unclean.leader.election.enable': 'false',
     })
-    // Kafka has 37. Mirror topics add four, backups one, and the scheduler two.
-    expect(TOPIC_KEYS.size).toBe(44)
+    // Kafka has 37. Mirror topics add four, backups one, delete protection one, and the scheduler two.
+    expect(TOPIC_KEYS.size).toBe(45)
   })
 
   test('every broker setting with the default of a topic setting exists', () => {

@@ -1,5 +1,4 @@
 import {
-  isRetryTopic,
   listText,
   mayCollide,
   MillraceError,
@@ -106,7 +105,7 @@ export const topics: Resource<State> = {
   async export({ admin }, { prefixes, warn }) {
     await requireVisible(admin, prefixes)
     const all = (await admin.listTopics(LONG_TIMEOUT)).filter(
-      ({ name, internal }) => (isRetryTopic(name) || (!internal && !isSystemTopic(name))) && hasPrefix(prefixes, name),
+      ({ name, internal }) => !internal && !isSystemTopic(name) && hasPrefix(prefixes, name),
     )
     const { omitted = [], included = [] } = Object.groupBy(all, ({ name }) =>
       APPLICATION_TOPIC.test(name) ? 'omitted' : 'included',
