@@ -219,10 +219,7 @@ export class Stream<K, V> {
     return this.next('predict', predict(model, options, merge), { value: json<R>() })
   }
 
-  /**
-   * Writes the records to a topic, with the format `value` and the option `key`. Without formats they are written as
-   * they were read, and transformed values as JSON.
-   */
+  /** Writes the records to a topic. Without `value` and `key` they keep their formats, and new values become JSON. */
   to(topic: string, value: Format<V> = this.origin.value, options: { readonly key?: Format<K> } = {}): void {
     checkOptions('stream.to', KEY, options)
     const { key = this.origin.key } = options
