@@ -1,4 +1,5 @@
-import type { Uuid } from '@millrace/base'
+import { type Uuid, restoreCount } from '@millrace/base'
+import { mirrorSource } from '@millrace/settings'
 import type { ClusterImage } from './image.ts'
 import { type MetadataRecord, rowRecord } from './records.ts'
 import { ONLY_ROW } from './table-records.ts'
@@ -81,6 +82,17 @@ export function isLoading(image: ClusterImage, topic: string): boolean {
   if (clusterSource(image)?.isLoaded === false) return true
   const sources = image.table('restoreTopicSource')
   return sources.size > 0 && sources.has(image.topicByName(topic)?.id ?? '')
+}
+
+/** Whether a mirror or a restore writes the logs of this topic, so that they accept nothing from producers. */
+export function isBeingCopied(image: ClusterImage, topic: string): boolean {
+  return isLoading(image, topic) || mirrorSource(image.configs({ kind: 'topic', name: topic })) !== null
+}
+
+/** Whether the logs of this topic began with the records of a restore point. */
+export function wasRestored(image: ClusterImage, name: string): boolean {
+  const topic = image.topicByName(name)
+  return topic !== null && restoreCount(topic) > 0
 }
 
 /** Objects of a partition that a restore could not adopt. They may be the only copy of their records, so they are not garbage. */

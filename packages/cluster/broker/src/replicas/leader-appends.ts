@@ -72,11 +72,8 @@ export class LeaderAppends implements ProducedBatches {
     if (error !== ErrorCode.NONE) {
       deps.counters.refusedAppends++
       replica.producers.refused(batch)
-      const { mirror, isLoading } = replica.settings
-      if (mirror === null && !isLoading) return deps.responses.fail(callback, error)
-      const message = isLoading
-        ? `topic ${replica.topic} is being restored: wait, or run "millrace restore" again if it was interrupted`
-        : `topic ${replica.topic} is still being copied from another cluster: retry after it has been promoted`
+      const message = replica.settings.writeRefusal
+      if (message === null) return deps.responses.fail(callback, error)
       return deps.responses.reject({ callback, error, message, logStart: replica.logStart })
     }
     const verdict = replica.producers.check(batch, origin)

@@ -1,5 +1,5 @@
 import { ErrorCode, type World } from '@millrace/base'
-import { baseOffset, nextOffset, setLeaderEpoch } from '@millrace/records'
+import { baseOffset, nextOffset, setLeaderEpoch, clearDeleteHorizon, hasDeleteHorizon } from '@millrace/records'
 import type { MirrorSource } from '@millrace/settings'
 import type { ProducerView } from '@millrace/transactions'
 import type { BrokerCounters } from '../metrics.ts'
@@ -79,7 +79,8 @@ export class MirrorAppends implements CopiedLog, LoadedLog {
     if (error !== ErrorCode.NONE) return error
     const { endOffset, lastEpoch } = log
     const expected = { endOffset, lastEpoch, maxEpoch: machine.leaderEpoch, empty: log.logStart === endOffset }
-    return checkReplicatedBatches(batches, expected).problem === null ? this.write(batches) : ErrorCode.CORRUPT_MESSAGE
+    if (checkReplicatedBatches(batches, expected).problem !== null) return ErrorCode.CORRUPT_MESSAGE
+    return this.write(batches.map(withoutDeleteHorizon))
   }
 
   private write(batches: readonly Uint8Array[]): ErrorCode {
@@ -100,4 +101,12 @@ export class MirrorAppends implements CopiedLog, LoadedLog {
     const isBusy = this.log.appendsBlocked || replica.log.truncating || replica.log.admit(bytes, bytes) < bytes
     return isBusy ? ErrorCode.REQUEST_TIMED_OUT : ErrorCode.NONE
   }
+}
+
+/** A restore point can have values that a tombstone had already removed, so its retention has to begin again. */
+function withoutDeleteHorizon(batch: Uint8Array): Uint8Array {
+  if (!hasDeleteHorizon(batch, 0)) return batch
+  const copy = new Uint8Array(batch)
+  clearDeleteHorizon(copy, 0)
+  return copy
 }

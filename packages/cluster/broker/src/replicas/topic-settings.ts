@@ -10,7 +10,7 @@ import {
   type Properties,
   type TopicConfig,
 } from '@millrace/settings'
-import { type ClusterImage, isLoading } from '@millrace/metadata'
+import { type ClusterImage, isLoading, wasRestored, isBeingCopied } from '@millrace/metadata'
 import type { LogConfig } from '@millrace/storage'
 import { ThrottledReplicas } from './throttled-replicas.ts'
 
@@ -23,6 +23,8 @@ export interface TopicSettings {
   readonly mirror: MirrorSource | null
   /** A restore is writing its logs, so nothing else may. */
   readonly isLoading: boolean
+  /** Why the topic accepts no records from producers for now; null if it does. */
+  readonly writeRefusal: string | null
   /** `leader.replication.throttled.replicas` and `follower.replication.throttled.replicas`; null if there are none. */
   readonly throttledLeaders: ThrottledReplicas | null
   readonly throttledFollowers: ThrottledReplicas | null
@@ -50,6 +52,7 @@ export function topicSettings(image: ClusterImage, topic: string, properties: Pr
     config,
     mirror: loading ? null : mirror,
     isLoading: loading,
+    writeRefusal: writeRefusal(image, topic),
     logAppendTime: config.messageTimestampType === 'LogAppendTime',
     throttledLeaders: ThrottledReplicas.of(configs, 'leader'),
     throttledFollowers: ThrottledReplicas.of(configs, 'follower'),
@@ -69,12 +72,19 @@ export function topicSettings(image: ClusterImage, topic: string, properties: Pr
       minCompactionLagMs,
       maxCompactionLagMs,
       minCleanableDirtyRatio,
-      // A promoted mirror topic may be far larger than its source until it is compacted.
-      compactsFirst: mirrorOrigin(configs) !== null,
+      // A mirrored or restored log may be far larger than its source until it is compacted.
+      compactsFirst: mirrorOrigin(configs) !== null || wasRestored(image, topic),
       ...(mirror === null && !loading ? {} : NO_CLEANUP),
       ...(config.remoteStorageEnable ? tieredLog(config, properties) : {}),
     },
   }
+}
+
+function writeRefusal(image: ClusterImage, topic: string): string | null {
+  if (!isBeingCopied(image, topic)) return null
+  return isLoading(image, topic)
+    ? `topic ${topic} is being restored: wait, or run "millrace restore" again if it was interrupted`
+    : `topic ${topic} is still being copied from another cluster: retry after it has been promoted`
 }
 
 /** A tiered log is never compacted, whatever the default of this broker is. */

@@ -54,8 +54,8 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
   }
 
   append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback, transaction: ProducedTransaction): void {
-    // A mirror topic rejects the batch. It must not become part of the transaction, whose marker it would reject, too.
-    if (this.replica.settings.mirror !== null) return this.appends.append(batch, acks, callback)
+    // A topic that rejects the batch must not become part of the transaction, whose marker it may reject, too.
+    if (this.replica.settings.writeRefusal !== null) return this.appends.append(batch, acks, callback)
     const producer = { producerId: producerId(batch, 0), producerEpoch: producerEpoch(batch, 0) }
     const client = transaction.isSerial === true ? 'serial' : 'client'
     const origin = transaction.raisesEpoch ? 'transaction' : client
@@ -90,9 +90,9 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
 
   end(marker: TransactionMarker, done: (error: ErrorCode) => void): void {
     const { deps, replica } = this
-    // A mirror topic accepts no marker and needs none: the transaction has written to a deleted topic of this name.
-    if (replica.settings.mirror !== null && !replica.producers.hasOpenTransaction(marker.producerId))
-      return done(replica.leaderError())
+    // A copy accepts no marker and needs none: the transaction has written to a deleted topic of this name.
+    const isCopy = replica.settings.writeRefusal !== null
+    if (isCopy && !replica.producers.hasOpenTransaction(marker.producerId)) return done(replica.leaderError())
     const error = this.markerError(marker)
     if (error !== ErrorCode.NONE) return deps.responses.fail((code) => done(code), error)
     for (const verification of this.verifications.values())

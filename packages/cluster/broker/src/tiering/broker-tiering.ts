@@ -63,6 +63,11 @@ export class BrokerTiering {
     this.store.close()
   }
 
+  /** The bytes of segments and metadata that this broker has streamed to the bucket. */
+  get uploadedBytes(): number {
+    return this.requests.upload.bytes
+  }
+
   /** Zeros unless this broker leads the partition and uploads its segments. */
   backlog(partition: { readonly topicId: string; readonly partition: number }): UploadBacklog {
     return this.uploads.backlog(partition)

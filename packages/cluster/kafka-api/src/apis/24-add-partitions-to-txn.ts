@@ -1,7 +1,7 @@
 import { ErrorCode, isInternalTopic } from '@millrace/base'
 import type { AddPartitionsToTxnRequest, AddPartitionsToTxnResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
-import { mirrorSource } from '@millrace/settings'
+import { isBeingCopied } from '@millrace/metadata'
 import { type AccessRule } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
@@ -36,8 +36,8 @@ export function addPartitionsToTxn(
         exists(topic, partition) ? ErrorCode.OPERATION_NOT_ATTEMPTED : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
       ),
     )
-  // A mirror topic accepts no marker before its promotion, so the transaction could not complete. This error is retriable.
-  if (topics.some(({ name }) => mirrorSource(image.configs({ kind: 'topic', name })) !== null))
+  // Such a topic accepts no marker, so the transaction could not complete. This error is retriable.
+  if (topics.some(({ name }) => isBeingCopied(image, name)))
     return exchange.respond(respondWith(() => ErrorCode.CONCURRENT_TRANSACTIONS))
   const partitions = topics.map(({ name, partitions: numbers }) => ({ topic: name, partitions: numbers }))
   const producer = { transactionalId, producerId, producerEpoch }

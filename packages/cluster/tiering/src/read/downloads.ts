@@ -100,11 +100,23 @@ export class Downloads {
     this.alarm = { timer, atUs }
   }
 
+  /** Counts bytes that another component downloads. Returns false, and counts nothing, while the rate is used up. */
+  admit(bytes: number): boolean {
+    if (this.nowUs < this.dueUs) return false
+    this.last = { startUs: this.nowUs, bytes }
+    return true
+  }
+
   stop(): void {
     this.isStopped = true
     this.tasks.stop()
     this.alarm?.timer.cancel()
     this.sweepTimer?.cancel()
+  }
+
+  /** The time from which the rate allows the next download. */
+  private get dueUs(): number {
+    return this.last.startUs + Math.floor((this.last.bytes * 1e6) / this.deps.bytesPerSecond())
   }
 
   private get nowUs(): number {
@@ -139,10 +151,10 @@ export class Downloads {
 
   /** Returns false if nothing can begin now. */
   private startNext(): boolean {
-    const { nowUs, last } = this
+    const { nowUs } = this
     const chunk = this.nextInQueue(nowUs)
     if (chunk === null) return false
-    const dueUs = last.startUs + Math.floor((last.bytes * 1e6) / this.deps.bytesPerSecond())
+    const { dueUs } = this
     if (nowUs < dueUs) {
       this.update(Math.min(dueUs, nowUs + LIMITS.remotePinUs))
       return false

@@ -91,6 +91,11 @@ export class RemoteReader {
     this.files.start(options)
   }
 
+  /** Counts the download of a restore toward the broker's rate. Returns false if it has to wait and ask again. */
+  admitDownload(bytes: number): boolean {
+    return this.downloads.admit(bytes)
+  }
+
   stop(): void {
     for (const part of [this.files, this.downloads, this.searches, this.epochSearches, this.background]) part.stop()
   }

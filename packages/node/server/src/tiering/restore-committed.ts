@@ -18,7 +18,7 @@ import {
 import type { RestorePoint, SavedLog } from '@millrace/tiering'
 
 /** The leader epoch of all copied batches. */
-export const COPY_EPOCH = 0
+const COPY_EPOCH = 0
 
 export type ReadLogs = (
   logs: readonly SavedLog[],

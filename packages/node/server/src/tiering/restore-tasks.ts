@@ -48,7 +48,8 @@ export class RestoreWorkers {
     const id = `${task.attempt} ${task.kind}`
     const known = this.running.get(id)
     known?.expiry.cancel()
-    const worker = known?.worker ?? new RestoreWorker(context, new Bucket(this.node.tiering.store, context.world), task)
+    const worker =
+      known?.worker ?? new RestoreWorker(this.node, new Bucket(this.node.tiering.store, context.world), task)
     this.running.set(id, { worker, expiry: context.world.timers.after(ABANDONED_US, () => this.remove(id)) })
     return worker
   }

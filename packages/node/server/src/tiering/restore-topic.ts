@@ -1,4 +1,12 @@
-import { isInternalTopic, isoTime, randomUuid, scheduleTopic, topicNameProblem, type Uuid } from '@millrace/base'
+import {
+  isInternalTopic,
+  isoTime,
+  randomUuid,
+  scheduleTopic,
+  topicNameProblem,
+  type Uuid,
+  RESTORE_GAP,
+} from '@millrace/base'
 import type { TopicRestoreReport } from '@millrace/client'
 import {
   configRecord,
@@ -12,7 +20,6 @@ import {
 } from '@millrace/metadata'
 import type { RestoreClusterRequest } from '@millrace/protocol'
 import type { ListedPoint, RestorePoint, SavedLog } from '@millrace/tiering'
-import { COPY_EPOCH } from './restore-committed.ts'
 import {
   choosePoint,
   damagedPoint,
@@ -56,7 +63,7 @@ export async function restoreTopic(
   if (damage.length > 0) throw await damagedPoint(context, point, damage)
   const notes: string[] = []
   const created = planCopy(context, source, { request, topicId, notes })
-  notes.push(...scheduleNotes(source, name))
+  notes.push(replayNote(source, name), ...scheduleNotes(source, name))
   if (!isDryRun) {
     const step = { attempt: context.attempt, step: 'topic', records: [], topics: [] } as const
     context.progress(`creating topic ${name}`)
@@ -84,6 +91,13 @@ export async function restoreTopic(
       .toSorted((one, other) => one.partition - other.partition),
     notes,
   }
+}
+
+function replayNote({ topic }: Source, name: string): string {
+  const replay = `No group has offsets for ${name}, so consumers and queues handle its records again or skip them, as their reset policy says.`
+  return name === topic.name
+    ? `${replay} "millrace topic undelete ${name}" brings back a deleted topic with its groups.`
+    : replay
 }
 
 /** A copy must not deliver old records unasked, because their consumers may have handled them since the point. */
@@ -181,5 +195,5 @@ function planCopy(
       offset > 0 ? [logStartRecord({ topicId, partition, offset })] : [],
     ),
   ]
-  return { topicId, name, partitions: topic.partitions.length, replicationFactor, leaderEpoch: COPY_EPOCH + 1, records }
+  return { topicId, name, partitions: topic.partitions.length, replicationFactor, leaderEpoch: RESTORE_GAP, records }
 }

@@ -1,5 +1,5 @@
 import { ErrorCode, IoError, MillraceError, OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, type Uuid } from '@millrace/base'
-import type { BrokerContext, Replica } from '@millrace/broker'
+import type { BrokerContext, BrokerTiering, Replica } from '@millrace/broker'
 import { topicSource } from '@millrace/metadata'
 import { isTransactional, splitBatches } from '@millrace/records'
 import {
@@ -17,9 +17,12 @@ import { committedOnly, findUncommitted } from './restore-committed.ts'
 import { fenceClients } from './restore-fencing.ts'
 import { LogWriter } from './restore-log-writer.ts'
 import { describeDamage, tieredPartition } from './restore-points.ts'
+import type { TieringNode } from './snapshots.ts'
 
 const LOGS_PER_TURN = 2000
 const MAX_REPORTED_DAMAGE = 1000
+const MAX_PENDING_SEGMENTS = 1
+const PACE_MS = 10
 const COORDINATED = [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC]
 
 /** Work for the leader of each partition. */
@@ -63,14 +66,16 @@ export function taskLogs({ image, logs }: RestorePoint, { kind, sourceId }: Rest
 /** One broker's part of a task. Each pass begins with what the logs and coordinators have, so any broker can continue after any other. */
 export class RestoreWorker {
   private readonly broker: BrokerContext
+  private readonly tiering: BrokerTiering
   private readonly bucket: Bucket
   private readonly task: RestoreTask
   private readonly status: WorkerStatus = { done: [], bytes: 0, steps: 0, damage: [], failure: null }
   private point: RestorePoint | null = null
   private isBusy = false
 
-  constructor(broker: BrokerContext, bucket: Bucket, task: RestoreTask) {
-    this.broker = broker
+  constructor({ broker, tiering }: TieringNode, bucket: Bucket, task: RestoreTask) {
+    this.broker = broker.context
+    this.tiering = tiering
     this.bucket = bucket
     this.task = task
   }
@@ -182,8 +187,20 @@ export class RestoreWorker {
     for await (const { batches, aborted } of readTier(this.bucket, tieredPartition(point, log), rest)) {
       this.status.steps++
       this.status.bytes += batches.length
+      await this.pace(log, batches.length)
       await writer.write(splitBatches(batches).map(committedOnly(aborted)))
     }
+  }
+
+  /** Keeps a copy within the download rate, and behind its own uploads: a disk has room only for the local retention. */
+  private async pace({ partition }: SavedLog, bytes: number): Promise<void> {
+    const { tiering, bucket, status } = this
+    while (tiering.backlog({ topicId: this.task.targetId, partition }).pendingSegments > MAX_PENDING_SEGMENTS) {
+      const before = tiering.uploadedBytes
+      await bucket.sleep(PACE_MS)
+      if (tiering.uploadedBytes > before) status.steps++
+    }
+    for (; !tiering.reads.reader.admitDownload(bytes); status.steps++) await bucket.sleep(PACE_MS)
   }
 
   /** Reads the extents that the logs lack. */
