@@ -1,4 +1,4 @@
-import { randomUuid, type Steps, type Uuid, type World } from '@millrace/base'
+import { randomUuid, type Steps, type Uuid, type World, LIMITS } from '@millrace/base'
 import { type FollowedImage, partitionKey, type TopicImage } from '@millrace/metadata'
 import {
   type BrokerCall,
@@ -18,6 +18,7 @@ const NOTES_PER_CALL = 1000
 const RECORDS_PER_IMAGE_PART = 200
 /** Compaction waits for a cut, so a long upload continues with a new one. */
 const MAX_CUT_US = 300_000_000
+const KEEP_ALIVE_MS = 10_000
 
 export interface ClusterCutDeps {
   readonly image: FollowedImage
@@ -45,6 +46,7 @@ export class ClusterCut {
   private readonly notes = new Map<string, LogSummary>()
   private readonly offsets = { planned: 0, uploaded: 0 }
   private failure: BackupError | null = null
+  private hasEnded = false
 
   constructor(world: Pick<World, 'clock' | 'random'>, deps: ClusterCutDeps) {
     this.world = world
@@ -76,6 +78,7 @@ export class ClusterCut {
       if (this.failure !== null) throw this.failure
       return { takenMs, imageParts: imageChunks, notes: [...led.values()].flat() }
     } finally {
+      this.hasEnded = true
       for (const id of brokers) this.end(id)
     }
   }
@@ -123,7 +126,20 @@ export class ClusterCut {
     } catch (error) {
       this.failure ??= BackupError.from(error)
     }
-    this.end(brokerId)
+    // Until the other brokers have finished, a purge above the cut would make the next one upload such a log again.
+    if (notes.some(({ isCompacted, localBytes }) => isCompacted && localBytes > LIMITS.packBytes))
+      this.keepPinned(brokerId).catch(() => undefined)
+    else this.end(brokerId)
+  }
+
+  /** A broker ends a cut of which it hears nothing. */
+  private async keepPinned(brokerId: number): Promise<void> {
+    const { bucket, call } = this.deps
+    for (;;) {
+      await bucket.sleep(KEEP_ALIVE_MS)
+      if (this.hasEnded) return
+      await call(brokerId, 'notes', { cut: this.id, from: 0, below: 0 })
+    }
   }
 
   private check(): void {
