@@ -95,12 +95,13 @@ export class PointTaker {
       takenMs > clock.wallMs() ? -1 : Math.max(0, clock.earliestMs() - Math.max(takenMs, corrected(takenMs)))
     const isCopying = [...image.topics.keys()].some((topicId) => topicSource(image, topicId) !== null)
     const keptMs = retentionMs + (isCopying ? COPY_GRACE_MS : 0)
-    const kept = await expirePoints(bucket, { owner, retentionMs: keptMs, ageMs }).catch((error: unknown) => {
+    // Otherwise the newest point would keep a full store full, and so prevent its own successor.
+    const isStuck = refusedSinceUs !== null && clock.monotonicUs() - refusedSinceUs > retentionMs * 1000
+    const expiry = { owner, retentionMs: keptMs, ageMs, isStoreFull: isStuck }
+    const kept = await expirePoints(bucket, expiry).catch((error: unknown) => {
       if (['EIO', 'ENOENT'].includes(BackupError.from(error).code)) this.writer.distrustNewest()
       throw error
     })
-    // Otherwise the newest point would keep a full store full, and so prevent its own successor.
-    const isStuck = refusedSinceUs !== null && clock.monotonicUs() - refusedSinceUs > retentionMs * 1000
     if (isStuck) this.world.log.warn({ url: bucket.url }, PROTECTION_ENDS)
     await this.protect(isStuck ? [] : kept)
     await this.writer.open()

@@ -24,6 +24,8 @@ export interface References {
 export interface ExpiryOptions {
   readonly owner: Owner
   readonly retentionMs: number
+  /** Whether the store has no room for new points, so that those from before a restore get no more time. */
+  readonly isStoreFull?: boolean
   /** Negative for a time that is certainly in the future. */
   ageMs(wallMs: number): number
 }
@@ -31,10 +33,14 @@ export interface ExpiryOptions {
 /**
  * A point expires when its successor is older than the retention, so the state at any time within the retention can be restored, and the
  * newest point stays. A point that is dated in the future expires with its successor.
+ *
+ * The points of earlier owners stay until the first one of this owner is that old. A restore thus leaves time to choose
+ * another point, whatever the date and the settings of the new cluster are.
  */
-function expiredCount(points: readonly ListedPoint[], options: Omit<ExpiryOptions, 'owner'>): number {
+function expiredCount(points: readonly ListedPoint[], options: ExpiryOptions): number {
   let oldestKept = points[0]
   for (const point of points) {
+    if (point.owner.counter < options.owner.counter && options.isStoreFull !== true) continue
     const ageMs = options.ageMs(point.takenMs)
     if (ageMs > options.retentionMs) oldestKept = point
     else if (ageMs >= 0) break
