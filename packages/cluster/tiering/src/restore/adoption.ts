@@ -31,6 +31,7 @@ export { RESTORE_GAP }
 
 /** A dry run reads the prefixes of running leaders, which may replace a manifest between the listing and its download. */
 const MAX_LISTINGS = 5
+const NEAR_VERSIONS = 8
 
 interface Stored extends ParsedName {
   readonly name: string
@@ -72,6 +73,33 @@ export async function checkTier(bucket: Bucket, partition: TieredPartition, head
   if (stored === undefined) return `${head.manifest} is missing`
   return (await examine(bucket, known, { stored, sizes: new Map(objects.map(({ name, bytes }) => [name, bytes])) }))
     .problem
+}
+
+/**
+ * The intact segments of a head, in order. If its manifest or a page is lost, the nearest manifests of the same owner
+ * stand in for it.
+ */
+export async function intactSegments(
+  bucket: Bucket,
+  partition: TieredPartition,
+  head: TierHead,
+): Promise<readonly RemoteSegment[]> {
+  const known = { ...partition, head, leaderEpoch: 0 }
+  const objects = await listObjects(bucket, known)
+  const sizes = new Map(objects.map(({ name, bytes }) => [name, bytes]))
+  const version = parseObjectName(head.manifest ?? '')?.version ?? head.version
+  const distance = (one: Stored): number => (one.name === head.manifest ? -1 : Math.abs(one.version - version))
+  const manifests = objects.filter((one) => one.kind === 'manifest' && distance(one) <= NEAR_VERSIONS)
+  const listed: RemoteSegment[] = []
+  for (const stored of manifests.toSorted((one, other) => distance(one) - distance(other)))
+    for (const segment of (await examine(bucket, known, { stored, sizes })).segments) listed.push(segment)
+  const intact: RemoteSegment[] = []
+  for (const segment of listed.toSorted((one, other) => one.baseOffset - other.baseOffset)) {
+    const { name, baseOffset, endOffset, bytes, indexBytes } = segment
+    const fits = baseOffset >= (intact.at(-1)?.endOffset ?? 0) && endOffset <= head.endOffset
+    if (fits && sizes.get(name) === bytes + indexBytes) intact.push(segment)
+  }
+  return intact
 }
 
 async function listObjects(bucket: Bucket, known: KnownPartition): Promise<readonly Stored[]> {
@@ -121,18 +149,24 @@ async function examine(
   const read = async <T>(name: string, decode: (bytes: Uint8Array, key: string) => T): Promise<T> =>
     decode(await bucket.get(objectKey(known, name)), name)
   let manifest: Manifest | null = null
+  const segments: RemoteSegment[] = []
+  const problems: string[] = []
+  const skipPage = (error: unknown): RemoteSegment[] => {
+    problems.push(damageIn(error))
+    return []
+  }
   try {
     manifest = await read(stored.name, decodeManifest)
     const start = Math.max(manifest.startOffset, known.head?.startOffset ?? 0)
-    const segments: RemoteSegment[] = []
-    for (const page of manifest.pages) if (page.endOffset > start) segments.push(...(await read(page.name, decodePage)))
+    for (const page of manifest.pages)
+      if (page.endOffset > start) segments.push(...(await read(page.name, decodePage).catch(skipPage)))
     segments.push(...manifest.segments)
     const lost = segments.filter((one) => one.endOffset > start && sizes.get(one.name) !== one.bytes + one.indexBytes)
     const range = `between offsets ${lost[0]?.baseOffset} and ${lost.at(-1)?.endOffset}`
     const problem = lost.length === 0 ? null : `the bucket lacks ${pluralize(lost.length, 'segment')} ${range}`
-    return { ...stored, manifest, segments, problem }
+    return { ...stored, manifest, segments, problem: problems[0] ?? problem }
   } catch (error) {
-    return { ...stored, manifest, segments: manifest?.segments ?? [], problem: damageIn(error) }
+    return { ...stored, manifest, segments, problem: damageIn(error) }
   }
 }
 

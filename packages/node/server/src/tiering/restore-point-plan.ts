@@ -76,14 +76,23 @@ export async function planRestore(bucket: Bucket, target: RestoreTarget, choice:
     snapshot: { ...(newest ?? NOTHING_SAVED), image, retention, takenMs, groupsMs: takenMs, schemasMs: takenMs },
     lastSeenMs: await bucket.lastSeenMs(point.owner.token),
     topics,
-    damage: [
-      ...(await findDamage(reader, point)),
-      ...topics.flatMap(({ topic, partitions }) =>
-        partitions.flatMap((one, at) => one.damage.map((text) => `${topic}-${at}: ${text}`)),
-      ),
-    ],
-    notes,
+    damage: await findDamage(reader, point),
+    notes: [...notes, ...topics.flatMap(uncoveredLosses), ...retentionNotes(point, newest)],
   }
+}
+
+/** A point neither has nor protects the remote tier of a topic that it does not cover, so this is no damage to it. */
+function uncoveredLosses({ topic, partitions }: PlannedTopic): string[] {
+  return partitions.flatMap(({ damage }, at) =>
+    damage.map((text) => `${topic}-${at} is not in the point, and lacks records in tiered storage: ${text}.`),
+  )
+}
+
+function retentionNotes(point: RestorePoint, newest: ClusterSnapshot | null): string[] {
+  const name = 'backup.retention.ms'
+  const [restored, later] = [point, newest].map((saved) => saved?.image.configs({ kind: 'broker', name: '' }).get(name))
+  if (later === undefined || later === restored || (newest?.takenMs ?? 0) <= point.takenMs) return []
+  return [`${name} was set to ${later} after the point. Set it again to keep the other points for that long.`]
 }
 
 async function chooseSource(bucket: Bucket, { atMs, fromSnapshot, begun }: SourceChoice): Promise<ListedPoint | null> {

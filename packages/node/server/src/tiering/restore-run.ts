@@ -32,6 +32,7 @@ import { type RestoreContext, runTask } from './restore-tasks.ts'
 import { restoreTopic } from './restore-topic.ts'
 import { readState } from './saved-state.ts'
 import { type TieringNode, writeSnapshot } from './snapshots.ts'
+import { salvageTiers } from './restore-salvage.ts'
 
 const RECORDS_PER_STEP = 500
 /** Members that joined before the restore began can no longer send heartbeats, so their sessions expire. */
@@ -94,7 +95,7 @@ export class RestoreRun {
     // Only now has the bucket stopped changing.
     const planned = await this.plan(broker.image.tierOwner)
     refuse(await this.damaged(planned))
-    let plan = await this.restoreMetadata(planned)
+    let plan = await this.restoreMetadata(await salvageTiers(this.context, planned))
     if (plan.point === null) await this.restoreSchemas(client, plan)
     else plan = await this.restoreLogs(client, plan, plan.point)
     const offsets = restoredOffsets(plan)

@@ -1,0 +1,47 @@
+import { NO_TIER_HEAD } from '@millrace/metadata'
+import {
+  checkTier,
+  encodeManifest,
+  intactSegments,
+  manifestExtent,
+  mapConcurrently,
+  newObjectName,
+  objectKey,
+  type TieredPartition,
+} from '@millrace/tiering'
+import type { PlannedPartition, PlannedTopic, RestorePlan } from './restore-plan.ts'
+import type { RestoreContext } from './restore-tasks.ts'
+
+/** Gives each damaged remote tier of a point a manifest of its intact segments, so that reads and uploads go on. */
+export async function salvageTiers(context: RestoreContext, plan: RestorePlan): Promise<RestorePlan> {
+  if (plan.point === null || plan.damage.length === 0) return plan
+  const topics: PlannedTopic[] = []
+  for (const planned of plan.topics) {
+    const { topic, topicId } = planned
+    const partitions = await mapConcurrently([...planned.partitions.entries()], ([partition, one]) =>
+      salvage(context, { topic, topicId, partition }, one),
+    )
+    topics.push({ ...planned, partitions })
+  }
+  return { ...plan, topics }
+}
+
+async function salvage(
+  { bucket, node }: RestoreContext,
+  partition: TieredPartition,
+  planned: PlannedPartition,
+): Promise<PlannedPartition> {
+  const { head, leaderEpoch, log } = planned
+  if (log === undefined || head === null || (await checkTier(bucket, partition, head)) === null) return planned
+  const { version, startOffset } = head
+  const segments = await intactSegments(bucket, partition, head)
+  // A segment that no manifest lists any more may be the only copy of its records.
+  const unlisted = { segments: Math.max(0, head.segments - segments.length), version: 0 }
+  const last = segments.at(-1)
+  if (last === undefined) return { ...planned, unlisted, head: { ...NO_TIER_HEAD, version, startOffset } }
+  const { endOffset, lastEpoch } = last
+  const manifest = { ...partition, leaderEpoch, version, startOffset, endOffset, lastEpoch, pages: [], segments }
+  const name = newObjectName('manifest', manifest, node.broker.context.world.random)
+  await bucket.put(objectKey(partition, name), encodeManifest(manifest))
+  return { ...planned, unlisted, head: { ...manifestExtent(manifest, name), version, startOffset } }
+}
