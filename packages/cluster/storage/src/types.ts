@@ -137,6 +137,8 @@ export interface EpochEnd {
 export interface PartitionLog extends CompactedLog {
   readonly topic: string
   readonly topicId: Uuid
+  /** Tells the log of an undeleted topic from those that had its ID before the deletion. It is 0 for other topics. */
+  readonly incarnation: number
   readonly partition: number
   /** The first offset that may be read. */
   readonly logStart: number
@@ -348,6 +350,7 @@ export interface LogDirectory {
 export interface CreateLog {
   readonly topic: string
   readonly topicId: Uuid
+  readonly incarnation?: number
   readonly partition: number
   readonly config: LogConfig
   /** Where an empty log starts; 0 for a new partition. */

@@ -67,13 +67,18 @@ export function parseMarks(bytes: Uint8Array): StoredMarks | null {
   return purge === null || numbers.includes(null) ? null : { purge, compaction: markAt(2) }
 }
 
-export function encodePartitionMetadata(topicId: Uuid): Uint8Array {
-  return encoder.encode(`version: 0\ntopic_id: ${topicId}`)
+/** Only the log of an undeleted topic has a third line. */
+export function encodePartitionMetadata(topicId: Uuid, incarnation = 0): Uint8Array {
+  return encoder.encode(`version: 0\ntopic_id: ${topicId}${incarnation === 0 ? '' : `\nincarnation: ${incarnation}`}`)
 }
 
 export function parsePartitionMetadata(bytes: Uint8Array): Uuid | null {
-  const match = /^version: 0\ntopic_id: (\S+)\s*$/.exec(decoder.decode(bytes))
+  const match = /^version: 0\ntopic_id: (\S+)(?:\nincarnation: \d+)?\s*$/.exec(decoder.decode(bytes))
   return match !== null && isUuid(match[1] as string) ? (match[1] as string) : null
+}
+
+export function parseIncarnation(partitionMetadata: Uint8Array): number {
+  return Number(/\nincarnation: (\d+)/.exec(decoder.decode(partitionMetadata))?.[1] ?? 0)
 }
 
 /** The clean shutdown marker, as Kafka's brokers write it. The epoch is -1 if it is unknown. */

@@ -130,7 +130,7 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
     const { disk } = target.world
     const steps: readonly Step[] = [
       (ended) => disk.mkdir(dir, ended),
-      replaceSmallFile(disk, dir, PARTITION_METADATA, encodePartitionMetadata(source.topicId)),
+      replaceSmallFile(disk, dir, PARTITION_METADATA, encodePartitionMetadata(source.topicId, source.incarnation)),
       // The partition may have been in this directory before. What the journal has of that log must not be replayed into the copy.
       (ended) => (target.journal === null ? target.checkpoint(ended) : target.journal.checkpoint(ended)),
     ]

@@ -1,4 +1,4 @@
-import { type Disk, type Done, type File, type IoError, LIMITS, replaceSmallFile, type Uuid } from '@millrace/base'
+import { type Disk, type Done, type File, type IoError, LIMITS, replaceSmallFile } from '@millrace/base'
 import type { BatchObserver, CreateLog } from '../types.ts'
 import { dirName, PARTITION_METADATA, parseSuffixedDirName, TOPIC_NAME } from '../disk/file-names.ts'
 import { tryIo, eachLimited, inOrder, type Step } from '../disk/flow.ts'
@@ -93,7 +93,7 @@ class LogCreation {
   }
 
   private fillDir(dir: string, otherSyncs: readonly Step[], done: Done<void>): void {
-    const { topic, topicId, startOffset } = this.pending.request
+    const { topic, topicId, incarnation, startOffset } = this.pending.request
     const { files, world, path } = this.deps
     const isShortened = parseSuffixedDirName(dir.slice(path.length + 1))?.isShortened === true
     const segment = Segment.empty(dir, startOffset, world.clock.wallMs())
@@ -107,7 +107,7 @@ class LogCreation {
     const steps: Step[] = [
       ...(isShortened ? [replaceSmallFile(world.disk, dir, TOPIC_NAME, new TextEncoder().encode(topic))] : []),
       (ended) => ended(tryIo(makeSegment)),
-      (ended) => writeMetadata(world.disk, dir, topicId, ended),
+      (ended) => writeMetadata(world.disk, dir, encodePartitionMetadata(topicId, incarnation), ended),
       (ended) => eachLimited([syncDir, ...otherSyncs], Infinity, (sync, synced) => sync(synced), ended),
     ]
     inOrder(steps, done)
@@ -136,7 +136,7 @@ class LogCreation {
  * Like `replaceSmallFile`, but waits only for the sync. A log directory has few calls in flight, and each takes a turn of the event loop: a busy
  * node would need minutes for a hundred logs.
  */
-function writeMetadata(disk: Disk, dir: string, topicId: Uuid, done: Done<void>): void {
+function writeMetadata(disk: Disk, dir: string, content: Uint8Array, done: Done<void>): void {
   const path = `${dir}/${PARTITION_METADATA}`
   let file: File
   try {
@@ -150,7 +150,7 @@ function writeMetadata(disk: Disk, dir: string, topicId: Uuid, done: Done<void>)
     else file.close(() => undefined)
     done(error ?? tryIo(() => disk.renameBlocking(file.path, path)))
   }
-  const rejected = tryIo(() => file.appendBlocking([encodePartitionMetadata(topicId)]))
+  const rejected = tryIo(() => file.appendBlocking([content]))
   if (rejected === null) file.sync(end)
   else end(rejected)
 }
@@ -160,6 +160,7 @@ function newLog(deps: CreationDeps, request: CreateLog, segment: Segment): Segme
   const state = {
     topic,
     topicId,
+    incarnation: request.incarnation ?? 0,
     partition,
     dir: segment.dir,
     segments: [segment],

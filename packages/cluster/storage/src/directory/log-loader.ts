@@ -14,7 +14,7 @@ import type { InitialState } from '../log/log-state.ts'
 import { readMarks } from '../log/compaction-marks.ts'
 import { markQuarantined, parseReason, REPAIRED } from '../log/quarantine.ts'
 import { completeSwaps } from '../compaction/swap.ts'
-import { parseEpochs, parsePartitionMetadata } from './checkpoint-text.ts'
+import { parseEpochs, parseIncarnation, parsePartitionMetadata } from './checkpoint-text.ts'
 import type { Checkpoints } from './checkpoints.ts'
 import { ExpectedLog } from './expected-log.ts'
 import { isCheckpointed } from './dir-scan.ts'
@@ -78,6 +78,7 @@ class LogLoader {
   private readonly done: Done<OpenedPartitionDir>
   private readonly dir: string
   private topicId: Uuid = ''
+  private incarnation = 0
   private expected: ExpectedLog
   private listing: DirListing = readListing('', [])
   private settled: SettledLog | null = null
@@ -129,6 +130,7 @@ class LogLoader {
   private openSettled(): void {
     this.settled = this.request.settled as SettledLog
     this.topicId = this.settled.topicId
+    this.incarnation = this.settled.incarnation ?? 0
     this.open(new LeaderEpochCache(this.settled.epochs))
   }
 
@@ -142,8 +144,9 @@ class LogLoader {
 
   private identify(metadata: Uint8Array | null, entries: readonly DirEntry[]): void {
     const topicId = metadata === null ? null : parsePartitionMetadata(metadata)
-    if (topicId === null) return this.withoutTopicId(entries)
+    if (metadata === null || topicId === null) return this.withoutTopicId(entries)
     this.topicId = topicId
+    this.incarnation = parseIncarnation(metadata)
     const { checkpoints, name, topic, partition, known, changes, topicOf } = this.request
     const original = topicOf(topicId) ?? topic
     if (original !== topic && !this.isCheckpointed)
@@ -377,6 +380,7 @@ class LogLoader {
     const state: InitialState = {
       topic,
       topicId,
+      incarnation: this.incarnation,
       partition,
       dir,
       segments,

@@ -220,10 +220,10 @@ export class PartitionDirs {
   }
 
   replace(log: PartitionLog, offset: number, done: Done<PartitionLog>): void {
-    const { topic, topicId, partition, config, events } = log as SegmentedLog
+    const { topic, topicId, incarnation, partition, config, events } = log as SegmentedLog
     this.moveAside(log, (error) => {
       if (error !== null) return done(error, NO_LOG)
-      this.create({ topic, topicId, partition, config, startOffset: offset, events }, done)
+      this.create({ topic, topicId, incarnation, partition, config, startOffset: offset, events }, done)
     })
   }
 

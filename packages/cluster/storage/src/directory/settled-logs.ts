@@ -103,8 +103,9 @@ export class SettledLogs {
       known?.generation === generation && known.endOffset === endOffset && known.epochs === epochs.checkpointed
     if (isSame && known.segment.every((size, at) => size === segment[at])) return known.text
     const state = encodeState(log)
-    const { name, topicId } = log
-    const text = JSON.stringify({ name, topicId, endOffset, segment, epochs: epochs.checkpointed, state })
+    const { name, topicId, incarnation } = log
+    const identity = { name, topicId, ...(incarnation > 0 && { incarnation }) }
+    const text = JSON.stringify({ ...identity, endOffset, segment, epochs: epochs.checkpointed, state })
     this.lines.set(log, { generation, endOffset, segment, epochs: epochs.checkpointed, text })
     return text
   }

@@ -12,6 +12,7 @@ export interface SettledLog {
   /** The name of its directory. */
   readonly name: string
   readonly topicId: Uuid
+  readonly incarnation?: number
   readonly endOffset: number
   readonly segment: SegmentSizes
   readonly epochs: readonly EpochStart[]

@@ -19,6 +19,7 @@ import { TruncationState } from './truncation-state.ts'
 export interface InitialState extends InitialOffsets {
   readonly topic: string
   readonly topicId: Uuid
+  readonly incarnation: number
   readonly partition: number
   readonly dir: string
   /** At least one, by base offset. */
@@ -37,6 +38,7 @@ export interface InitialState extends InitialOffsets {
 export abstract class LogState implements JournaledLog, LogInspection {
   readonly topic: string
   readonly topicId: Uuid
+  readonly incarnation: number
   readonly partition: number
   /** `<topic>-<partition>`, the log's name in the checkpoints. */
   readonly name: string
@@ -62,6 +64,7 @@ export abstract class LogState implements JournaledLog, LogInspection {
     this.deps = deps
     this.topic = state.topic
     this.topicId = state.topicId
+    this.incarnation = state.incarnation
     this.partition = state.partition
     this.name = dirName(state.topic, state.partition)
     this.dir = state.dir
