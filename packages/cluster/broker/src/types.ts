@@ -1,6 +1,6 @@
 import type { Address, Done, ErrorCode, IoError, Timer, Uuid, World } from '@millrace/base'
 import type { GroupRequest, GroupView, Reply } from '@millrace/groups'
-import type { ClusterImage, PartitionImage } from '@millrace/metadata'
+import { type ClusterImage, type PartitionImage, type TopicClosure } from '@millrace/metadata'
 import type { MirrorSource } from '@millrace/settings'
 import type { EpochEnd, FlushMode, LogSlice, ReadMemory, TimestampHit } from '@millrace/storage'
 import type { AbortedRange } from '@millrace/tiering'
@@ -139,6 +139,8 @@ export interface FetchState {
   readonly diverging: EpochEnd | null
   /** The in-sync replica to fetch from instead, or -1. If there is one, `availableBytes` is 0. */
   readonly preferredReplica: number
+  /** The topic is being deleted, so none of its records is delivered. */
+  readonly isClosed?: boolean
 }
 
 /**
@@ -225,6 +227,9 @@ export interface CopiedLog {
 export interface LoadedLog {
   /** Meanwhile nothing else writes to the log. */
   readonly isLoading: boolean
+  readonly closure: TopicClosure | null
+  /** The high watermark, also of a closed topic. It is -1 while a new leader does not know it, and null on a follower. */
+  readonly committedEnd: number | null
   /** Like `CopiedLog.append`, but the batches also keep their leader epochs. CORRUPT_MESSAGE: they are damaged, or do not continue the log. */
   load(batches: readonly Uint8Array[]): ErrorCode
 }

@@ -24,6 +24,7 @@ export type CommonRequest =
   | TxnOffsetCommit
   | OffsetFetch
   | OffsetDelete
+  | RestorePositions
   | DescribeGroup
   | ListGroups
   | DeleteGroup
@@ -292,3 +293,16 @@ export interface DescribeConsumerGroupResponse {
     readonly memberType: number
   })[]
 }
+
+/** Gives a group its place in an undeleted topic back, whether or not it has members. No client can send this. */
+export interface RestorePositions {
+  readonly kind: 'restorePositions'
+  readonly groupId: string
+  readonly topicId: Uuid
+  /** Null for a share group, whose delivery state has another coordinator. */
+  readonly offsets: readonly RestoredOffset[] | null
+  /** GROUP_ID_NOT_FOUND: the group has another type now, or is a share group that was deleted. */
+  readonly reply: Reply<{ readonly error: ErrorCode }>
+}
+
+export type RestoredOffset = OffsetCommit['topics'][number]['partitions'][number]

@@ -12,6 +12,7 @@ import type { GroupsConfig, ShareStateRound, TopicsView } from './config.ts'
 import { handleShareRequest } from './share-dispatch.ts'
 import type { ShareGroup } from './share/group.ts'
 import type { GroupDecision, GroupRequest, GroupShard, GroupView, MissingPartitions } from './shard-interface.ts'
+import { restorePositions } from './restored-positions.ts'
 
 /** A tick that is later than this indicates a process pause, or that the log accepted no records. */
 const LATE_MS = 1000
@@ -224,6 +225,8 @@ class Shard implements GroupShard {
         return fetchOffsets(this.registry, request, call.out)
       case 'offsetDelete':
         return deleteOffsets(this.registry, request, call.out)
+      case 'restorePositions':
+        return restorePositions(this.registry, request, call)
       case 'consumerHeartbeat':
         return this.members.consumerHeartbeat(request, call)
       case 'describeGroup':

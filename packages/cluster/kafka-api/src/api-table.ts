@@ -260,7 +260,7 @@ export const API_TABLE: readonly ServedApi[] = [
 /** The APIs of a broker with remote storage. */
 export const TIERED_API_TABLE: readonly ServedApi[] = [
   ...API_TABLE,
-  served(RestoreClusterApi, [0, 1], restoreClusterAccess, restoreCluster),
+  served(RestoreClusterApi, [0, 2], restoreClusterAccess, restoreCluster),
   served(BackUpClusterApi, [0, 0], backUpClusterAccess, backUpCluster),
 ]
 

@@ -57,8 +57,11 @@ export interface Restores {
     follow(request: BackUpClusterRequest): BackUpClusterResponse
   }
   knows(restoreId: string): boolean
-  /** Starts the restore unless its ID is known, and returns its state. `onCreated` is called when the copy of a topic exists, before it has records. */
-  follow(request: RestoreClusterRequest, onCreated: (pointAt: number) => void): RestoreClusterResponse
+  /**
+   * Starts the restore unless its ID is known, and returns its state. `onChanged` is called when a topic is deleted,
+   * and when a restored one exists, before it has records.
+   */
+  follow(request: RestoreClusterRequest, onChanged: (pointAt: number) => void): RestoreClusterResponse
 }
 
 /** What all listeners of a node share. Quotas are null for internal clients. */

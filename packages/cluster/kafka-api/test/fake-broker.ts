@@ -73,6 +73,7 @@ const NO_SHARE_STATES: BrokerContext['shareStates'] = {
   isAvailable: () => false,
   create: (_key, _startOffset, done) => done(ErrorCode.COORDINATOR_NOT_AVAILABLE, null),
   reset: (_key, _startOffset, done) => done(ErrorCode.COORDINATOR_NOT_AVAILABLE, null),
+  restore: (_key, _state, done) => done(ErrorCode.COORDINATOR_NOT_AVAILABLE, null),
   delete: (_key, done) => done(ErrorCode.COORDINATOR_NOT_AVAILABLE, null),
   summary: (_key, done) => done(ErrorCode.COORDINATOR_NOT_AVAILABLE, null),
   read: (_key, _leaderEpoch, done) => done(ErrorCode.COORDINATOR_NOT_AVAILABLE, null),

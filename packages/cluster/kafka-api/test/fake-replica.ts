@@ -43,6 +43,8 @@ export class FakeReplica implements Replica {
   readonly batches: Uint8Array[] = []
   copied: Replica['copied'] = {
     isLoading: false,
+    closure: null,
+    committedEnd: null,
     load: () => ErrorCode.POLICY_VIOLATION,
     source: null,
     endOffset: 0,

@@ -149,6 +149,10 @@ export class FakeSharePartitions implements SharePartitions {
     return []
   }
 
+  hasLocks(): boolean {
+    return false
+  }
+
   mayRenew(): boolean {
     return this.allowsRenewal
   }

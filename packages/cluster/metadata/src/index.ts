@@ -62,6 +62,9 @@ export {
   isBeingCopied,
   isLoading,
   wasRestored,
+  topicClosure,
+  type TopicClosure,
+  topicIncarnation,
   topicSource,
   topicSourceRecord,
   restoreAttempt,
@@ -72,3 +75,4 @@ export { configRecord } from './snapshot.ts'
 export { isCordoned, isLogDirCordoned, type LogDirReport } from './log-dirs.ts'
 export { tierGeneration } from './tier-generation.ts'
 export { isDeleteProtected } from './delete-protection.ts'
+export { rowRecord } from './records.ts'

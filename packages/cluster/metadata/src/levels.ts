@@ -49,7 +49,11 @@ const TABLE = [
   {
     level: 9,
     version: '0.2',
-    features: { stateRecords: 'state records', deleteProtection: 'topics with delete.protection' },
+    features: {
+      stateRecords: 'state records',
+      deleteProtection: 'topics with delete.protection',
+      undelete: 'undeleted topics',
+    },
     records: ['finalizedLevel', 'logStart', ...TABLE_NAMES],
   },
 ] as const satisfies readonly Level[]

@@ -4,7 +4,7 @@
 import type { ClusterImage } from './image.ts'
 import { hasMark, levelOfFeature, levelOfRecord, metadataLevel, SECURITY_RECORDS, supports } from './levels.ts'
 import { type MetadataRecord, rowRecord } from './records.ts'
-import { type RowChange, TABLE_NAMES, type TableName, type TableRows } from './table-records.ts'
+import { type RowChange, type TableName, type TableRows } from './table-records.ts'
 
 const BROKER_RESOURCE = 4
 const LOG_START = 'log start '
@@ -25,7 +25,10 @@ function field<K extends string, V>(prefix: string, name: K, parse: (text: strin
   return { prefix, format: (row) => String(row[name]), parse: (text) => ({ [name]: parse(text) }) as Record<K, V> }
 }
 
-const FORMS: { readonly [N in TableName]: SettingForm<TableRows[N]> } = {
+/** The tables that 0.1 has. The others get rows only in a finalized cluster. */
+type OldTable = Exclude<TableName, 'topicDeletion' | 'undeletedTopic'>
+
+const FORMS: { readonly [N in OldTable]: SettingForm<TableRows[N]> } = {
   backupDefault: field('founding:backups', 'coversAllTopics', (text) => text === 'true'),
   loginSecret: field('logins:login.secret', 'secret', String),
   removedUser: { prefix: 'removed users:', format: () => '', parse: () => ({}) },
@@ -46,6 +49,8 @@ const FORMS: { readonly [N in TableName]: SettingForm<TableRows[N]> } = {
   restoreSource: json('restore:source'),
   restoreTopicSource: json('restore:topic '),
 }
+
+export const OLD_TABLES = Object.keys(FORMS) as readonly OldTable[]
 
 /** The records of a decision as this cluster writes them to its log. Every decision passes through here. */
 export function recordsToWrite(image: ClusterImage, records: readonly MetadataRecord[]): readonly MetadataRecord[] {
@@ -72,7 +77,7 @@ export function typedForm(record: MetadataRecord): MetadataRecord {
     return { name: 'logStart', value: { topicId, partition: Number(partition), offset: Number(value) } }
   }
   const path = `${resourceName}:${name}`
-  const table = TABLE_NAMES.find((candidate) => path.startsWith(FORMS[candidate].prefix))
+  const table = OLD_TABLES.find((candidate) => path.startsWith(FORMS[candidate].prefix))
   if (table === undefined) return record
   const form = FORMS[table]
   return rowRecord(table, path.slice(form.prefix.length), value === null ? null : form.parse(value))
@@ -85,7 +90,7 @@ export function settingForm(record: MetadataRecord): MetadataRecord {
     return setting(`${LOG_START}${topicId} ${partition}:offset`, String(offset))
   }
   if (!(record.name in FORMS)) return record
-  const form: SettingForm<unknown> = FORMS[record.name as TableName]
+  const form: SettingForm<unknown> = FORMS[record.name as OldTable]
   const { key, row } = record.value as RowChange<unknown>
   return setting(form.prefix + key, row === null ? null : form.format(row))
 }

@@ -1,4 +1,4 @@
-import { type Uuid, restoreCount } from '@millrace/base'
+import { type Uuid, restoreCount, deletedWith, ownerOf } from '@millrace/base'
 import { mirrorSource } from '@millrace/settings'
 import type { ClusterImage } from './image.ts'
 import { type MetadataRecord, rowRecord } from './records.ts'
@@ -16,13 +16,16 @@ export interface RestoredTopic {
   readonly records: readonly MetadataRecord[]
 }
 
+/** The steps of a deletion with a restore point, and those of an undelete. */
+export type UndeleteStep = 'close' | 'reopen' | 'delete' | 'undelete' | 'open'
+
 /**
  * One step of a restore. For a cluster, `begin` fences earlier attempts, and only `add` has records and topics. `topic` has those of a single
- * topic that is restored into a running cluster.
+ * topic that is restored into a running cluster. `undelete.ts` describes the other steps.
  */
 export interface RestoreStep {
   readonly attempt: Uuid
-  readonly step: 'begin' | 'add' | 'end' | 'topic'
+  readonly step: 'begin' | 'add' | 'end' | 'topic' | UndeleteStep
   readonly records: readonly MetadataRecord[]
   readonly topics: readonly RestoredTopic[]
 }
@@ -92,7 +95,26 @@ export function isBeingCopied(image: ClusterImage, topic: string): boolean {
 /** Whether the logs of this topic began with the records of a restore point. */
 export function wasRestored(image: ClusterImage, name: string): boolean {
   const topic = image.topicByName(name)
-  return topic !== null && restoreCount(topic) > 0
+  return topic !== null && (restoreCount(topic) > 0 || topicIncarnation(image, topic.id) > 0)
+}
+
+/** The first leader epoch after the last undelete of a topic; 0 if there was none. It outlasts another deletion. */
+export function topicIncarnation(image: Tables, topicId: Uuid): number {
+  return image.table('undeletedTopic').get(topicId)?.incarnation ?? 0
+}
+
+/** Why clients can neither write nor read a topic. */
+export type TopicClosure = 'deleting' | 'undeleting'
+
+/** Null for a topic that is open. The companions that would be deleted with a topic are closed with it. */
+export function topicClosure(image: ClusterImage, name: string): TopicClosure | null {
+  const deletions = image.table('topicDeletion')
+  if (deletions.size === 0 && image.table('restoreTopicSource').size === 0) return null
+  const idOf = (topic: string): Uuid => image.topicByName(topic)?.id ?? ''
+  if (topicIncarnation(image, idOf(name)) > 0 && topicSource(image, idOf(name)) !== null) return 'undeleting'
+  const owner = ownerOf(name)
+  const causes = owner !== null && deletedWith(owner).includes(name) ? [name, owner] : [name]
+  return causes.some((topic) => deletions.get(idOf(topic))?.point === null) ? 'deleting' : null
 }
 
 /** Objects of a partition that a restore could not adopt. They may be the only copy of their records, so they are not garbage. */

@@ -19,6 +19,7 @@ import { aclRecord, quotaRecord, scramRecord } from './security-state.ts'
 import { configRecord } from './snapshot.ts'
 import { claimRecords } from './tier-location.ts'
 import { checkName, newPartitions } from './topics.ts'
+import { deletionStep, incarnationRecords, openingRecords } from './undelete.ts'
 
 const CLUSTER_WIDE = { kind: 'broker', name: '' } as const
 /** More producer IDs than a cluster allocates after the oldest snapshot or restore point that it keeps. */
@@ -86,9 +87,13 @@ function stepRecords(
   const { state } = context
   const current = restoreAttempt(state)
   const missing = topics.filter(({ topicId }) => !state.topics.has(topicId))
-  if (step === 'topic') {
+  if (step === 'close' || step === 'reopen' || step === 'delete')
+    return deletionStep(context, { attempt, step, records, topics })
+  if (step === 'open') return openingRecords(context, topics)
+  if (step === 'topic' || step === 'undelete') {
     for (const { name } of missing) checkName(context, name, new Map())
-    return [...staleSourceRecords(state), ...records, ...creationRecords(context, missing)]
+    const incarnations = step === 'undelete' ? incarnationRecords(context, missing) : []
+    return [...staleSourceRecords(state), ...records, ...incarnations, ...creationRecords(context, missing)]
   }
   if (step === 'begin') {
     const blocker = restoreBlocker(state)

@@ -221,6 +221,7 @@ export class ImageState implements FollowedImage {
         this.clusterId = record.value.clusterId
         return
       case 'topic':
+        this.tiers.addTopic(record.value.topicId)
         return this.topicTable.addTopic(record.value)
       case 'partition':
         return this.topicTable.addPartition(record.value)

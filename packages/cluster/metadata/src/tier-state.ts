@@ -47,6 +47,12 @@ export class TierState {
     }
   }
 
+  /** An undeleted topic takes its prefix back. */
+  addTopic(topicId: Uuid): void {
+    this.deleted.delete(topicId)
+    this.purged.delete(topicId)
+  }
+
   removeTopic(topicId: Uuid): void {
     for (const head of this.heads.get(topicId) ?? []) if (head !== undefined) this.headCount--
     this.heads.delete(topicId)

@@ -24,7 +24,7 @@ import { duplicates, Rejected, succeeded } from './outcome.ts'
 import type { ResponseOf, RequestOf, NewTopic, NewTopicResult, Outcome, TopicToDelete } from './requests.ts'
 import { DirectoryPlacement } from './directory-placement.ts'
 import { isActive } from './partition-decider.ts'
-import { restoreAttempt } from './restore-state.ts'
+import { restoreAttempt, topicIncarnation } from './restore-state.ts'
 import { configRecord, partitionRecord } from './snapshot.ts'
 import { checkTiering, deletedTier } from './tiered-topics.ts'
 
@@ -214,7 +214,7 @@ export function newPartitions(
   assignments: readonly (readonly number[])[],
 ): readonly MetadataRecord[] {
   // The topic may have had these partitions before a restore. Clients ignore a leader whose epoch is below the one that they knew then.
-  const leaderEpoch = restoreCount(topic) * RESTORE_GAP
+  const leaderEpoch = Math.max(restoreCount(topic) * RESTORE_GAP, topicIncarnation(state, topic.id))
   // A broker whose other disks are cordoned gets the replica on a full one.
   const hasSpace = (broker: BrokerImage): boolean => !broker.fullDirectories.includes(placement.peek(broker))
   return assignments.map((replicas, at) => {
@@ -283,6 +283,17 @@ export function* deleteTopics(
     }
     return { ...outcome, name: topic?.name ?? wanted.name, topicId: topic?.id ?? wanted.topicId }
   })
+}
+
+/** The records that delete one topic as a request of a client would. Throws `Rejected` if that request would fail. */
+export function deletionRecords(context: MachineContext, topicId: Uuid): readonly MetadataRecord[] {
+  const steps = deleteTopics(context, { kind: 'deleteTopics', topics: [{ name: null, topicId }] })
+  let step = steps.next()
+  // A decision is split only between topics, so the last part has all records.
+  while (step.done !== true) step = steps.next()
+  const [{ error, message }] = step.value.response as readonly [Outcome & TopicToDelete]
+  if (error !== ErrorCode.NONE) throw new Rejected(error, message ?? '')
+  return step.value.records
 }
 
 /** What is wrong with how the request names a topic; null if it specifies either the name or the id. */

@@ -15,9 +15,8 @@ import {
   NEWEST_LEVEL,
   restoredClusterRecords,
   settingForm,
-  TABLE_NAMES,
 } from '../src/index.ts'
-import { typedForm } from '../src/record-forms.ts'
+import { OLD_TABLES, typedForm } from '../src/record-forms.ts'
 import { rowRecord } from '../src/records.ts'
 import { Harness } from './harness.ts'
 
@@ -73,7 +72,7 @@ describe('state that Millrace 0.1 stores as settings', () => {
 
   test('is converted by the one record of the finalization, and loses nothing', () => {
     const records = decodeBatch(imageOf([TOPIC, ...SETTINGS], [FINALIZATION]).snapshot())
-    expect(records.map(({ name }) => name)).toEqual(['finalizedLevel', 'topic', ...TABLE_NAMES, 'logStart'])
+    expect(records.map(({ name }) => name)).toEqual(['finalizedLevel', 'topic', ...OLD_TABLES, 'logStart'])
     expect(records.slice(2).map(settingForm)).toEqual(SETTINGS)
     expect(imageOf(records).deletedEnd(ID, 0)).toBe(42)
   })

@@ -1,6 +1,7 @@
 import { exponentialBackoff, type World } from '@millrace/base'
 import { brokerConfigValue, parseInteger, type Properties } from '@millrace/settings'
 import { type BrokerCall, Bucket, ownerName } from '@millrace/tiering'
+import { isLoading } from '@millrace/metadata'
 import type { TrustedClock } from '../clock/trusted-clock.ts'
 import type { Membership } from '../controller-link/membership.ts'
 import { MetadataRefresh } from '../controller-link/metadata-refresh.ts'
@@ -18,7 +19,7 @@ import {
   serveBackupCalls,
   type TakenPoint,
 } from './backup-calls.ts'
-import { countUncovered, outdatedBrokers, unfencedBrokers } from './coverage.ts'
+import { countUncovered, outdatedBrokers, unfencedBrokers, coversAllTopics, isCovered } from './coverage.ts'
 import { LocalCuts } from './local-cuts.ts'
 import { PointTaker } from './point-taker.ts'
 
@@ -120,6 +121,13 @@ export class Backups {
       uncoveredTopics: countUncovered(this.deps.membership.image, this.properties()),
       bytes,
     }
+  }
+
+  /** Why no point can have the records of this topic; null if one can. */
+  obstacleFor(topic: string): string | null {
+    const { image } = this.deps.membership
+    if (isCovered(image, topic, { coversAll: coversAllTopics(image, this.properties()) })) return this.unavailableReason
+    return isLoading(image, topic) ? 'its restore has not ended' : 'restore points do not cover it (backup.enable)'
   }
 
   /** Resolves when a point whose cut is after this call is complete. It works on any broker. */

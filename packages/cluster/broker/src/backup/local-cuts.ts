@@ -312,6 +312,7 @@ function takeNote({ topicId, partition, log, machine, logStart, tierHead, settin
     epochs: log.inspection.epochs.entries.slice(-NOTED_EPOCHS),
     purgedEnd: log.purgedEnd,
     localBytes: log.sizeBytes,
+    isTiered: settings.config.remoteStorageEnable,
     isCompacted: settings.log.cleanupPolicy.includes('compact'),
   }
 }

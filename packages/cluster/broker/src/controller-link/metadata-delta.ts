@@ -1,7 +1,7 @@
 import { getOrInsert, type Uuid } from '@millrace/base'
 import { type ImageChanges, type PartitionImage, type TableName } from '@millrace/metadata'
 
-const RESTORE_TABLES = new Set<TableName>(['restoreAttempt', 'restoreSource', 'restoreTopicSource'])
+const RESTORE_TABLES = new Set<TableName>(['restoreAttempt', 'restoreSource', 'restoreTopicSource', 'topicDeletion'])
 
 /** What several metadata entries changed in the image. Listeners see only its latest state. */
 export class MetadataDelta {

@@ -224,13 +224,13 @@ export class LogDirectories {
     wanted: () => boolean,
     done: (found: FoundLog | null) => void,
   ): void {
-    const { topic, topicId, partition } = log
+    const { topic, topicId, incarnation, partition } = log
     this.moveAside({ directory, log }, wanted, (moved) => {
       if (!moved) {
         if (!wanted() && !this.closing && directory.failure === null) directory.logs.delete(log)
         return done(null)
       }
-      this.create(directory, { topic, topicId, partition, ...empty }, wanted, done)
+      this.create(directory, { topic, topicId, incarnation, partition, ...empty }, wanted, done)
     })
   }
 

@@ -1,5 +1,6 @@
 import { assert, ErrorCode, type Timer, type World } from '@millrace/base'
 import type { BatchOrigin, ProducerCheckResult } from '@millrace/transactions'
+import { isControl } from '@millrace/records'
 import type { BrokerCounters } from '../metrics.ts'
 import type { PendingReplicas } from '../turn.ts'
 import type { ProducedBatches } from '../types.ts'
@@ -68,7 +69,9 @@ export class LeaderAppends implements ProducedBatches {
   append(batch: Uint8Array, requestedAcks: 0 | 1 | -1, callback: AppendCallback, origin: BatchOrigin = 'client'): void {
     const { replica, deps, queue } = this
     const acks = this.effectiveAcks(requestedAcks)
-    const error = this.appendRejection(acks)
+    // Open transactions may still end in a topic that is about to be deleted.
+    const isClosed = replica.settings.closure === 'deleting' && !isControl(batch, 0)
+    const error = isClosed ? ErrorCode.NOT_ENOUGH_REPLICAS : this.appendRejection(acks)
     if (error !== ErrorCode.NONE) {
       deps.counters.refusedAppends++
       replica.producers.refused(batch)

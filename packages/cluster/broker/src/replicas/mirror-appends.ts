@@ -2,6 +2,7 @@ import { ErrorCode, type World } from '@millrace/base'
 import { baseOffset, nextOffset, setLeaderEpoch, clearDeleteHorizon, hasDeleteHorizon } from '@millrace/records'
 import type { MirrorSource } from '@millrace/settings'
 import type { ProducerView } from '@millrace/transactions'
+import { type TopicClosure } from '@millrace/metadata'
 import type { BrokerCounters } from '../metrics.ts'
 import type { CopiedLog, LoadedLog } from '../types.ts'
 import { checkReplicatedBatches } from './batch-check.ts'
@@ -33,6 +34,16 @@ export class MirrorAppends implements CopiedLog, LoadedLog {
     return this.replica.settings.isLoading
   }
 
+  get committedEnd(): number | null {
+    const { replica } = this
+    if (replica.leaderError() !== ErrorCode.NONE) return null
+    return replica.machine.canServeLatest ? replica.machine.highWatermark : -1
+  }
+
+  get closure(): TopicClosure | null {
+    return this.replica.settings.closure
+  }
+
   get endOffset(): number {
     return this.replica.log.endOffset
   }
@@ -62,6 +73,7 @@ export class MirrorAppends implements CopiedLog, LoadedLog {
   append(batches: readonly Uint8Array[]): ErrorCode {
     const { replica } = this
     const { machine } = replica
+    if (this.closure !== null) return ErrorCode.REQUEST_TIMED_OUT
     const error = this.appendRejection(batches, { isAllowed: this.source !== null })
     if (error !== ErrorCode.NONE) return error
     let next = replica.log.endOffset

@@ -60,6 +60,7 @@ export class ReplicaFactory {
   update(replica: BrokerReplica, image: PartitionImage): void {
     const settings = this.settingsFor(image)
     if (settings !== replica.settings) {
+      if (settings.closure !== replica.settings.closure) replica.touch()
       replica.settings = settings
       replica.log.configure(settings.log)
     }

@@ -64,6 +64,8 @@ export class ReplicaReads {
     const idle = elsewhere || diverging !== null
     if (!idle && offset < first) return belowLogStart(replica)
     if (!idle && offset > log.endOffset) return this.aboveLogEnd(replica)
+    if (replica.settings.closure !== null)
+      return { error, highWatermark, lastStableOffset, logStart, ...NOTHING_TO_READ, isClosed: true }
     return {
       error,
       highWatermark,
@@ -285,6 +287,7 @@ export class ReplicaReads {
 function readError(replica: ReplicaState, currentLeaderEpoch: number, leaderOnly = true): ErrorCode {
   const error = replica.serviceError()
   if (error !== ErrorCode.NONE) return error
+  if (replica.settings.closure === 'undeleting') return ErrorCode.NOT_LEADER_OR_FOLLOWER
   const { leaderEpoch, role } = replica.machine
   if (currentLeaderEpoch !== -1 && currentLeaderEpoch < leaderEpoch) return ErrorCode.FENCED_LEADER_EPOCH
   if (currentLeaderEpoch > leaderEpoch) return ErrorCode.UNKNOWN_LEADER_EPOCH

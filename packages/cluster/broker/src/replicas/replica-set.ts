@@ -1,5 +1,5 @@
 import { ErrorCode, batchSteps, LIMITS, type Steps, type Uuid } from '@millrace/base'
-import { isElectedUncleanly, type PartitionImage, UNASSIGNED } from '@millrace/metadata'
+import { isElectedUncleanly, type PartitionImage, UNASSIGNED, topicIncarnation } from '@millrace/metadata'
 import type { MetadataDelta } from '../controller-link/metadata-delta.ts'
 import type { DirectoryGenerations } from '../directories/directory-generations.ts'
 import type { Disks } from '../directories/disks.ts'
@@ -105,11 +105,13 @@ export class ReplicaSet implements ReplicaOwner {
   /** After the registration, and after a snapshot. */
   private *reconcileAll(): Steps {
     const { image } = this.replicaDeps.membership
-    const isOwn = (topicId: Uuid, partition: number): boolean =>
-      image.partition(topicId, partition)?.replicas.includes(this.nodeId) ?? false
-    for (const slot of this.slots.slots()) if (!isOwn(slot.image.topicId, slot.image.partition)) yield this.remove(slot)
+    // This broker may have missed both the deletion of a topic and its undelete.
+    const isOwn = ({ topicId, partition }: { topicId: Uuid; partition: number }, epoch: number): boolean =>
+      image.partition(topicId, partition)?.replicas.includes(this.nodeId) === true &&
+      epoch >= topicIncarnation(image, topicId)
+    for (const slot of this.slots.slots()) if (!isOwn(slot.image, slot.image.leaderEpoch)) yield this.remove(slot)
     // Before logs are created: a topic that was recreated uses the same directory names.
-    this.directories.moveAsideIf(({ log }) => !isOwn(log.topicId, log.partition))
+    this.directories.moveAsideIf(({ log }) => !isOwn(log, log.incarnation))
     for (const partition of image.partitionsOf(this.nodeId)) yield this.reconcile(partition)
     // What remains are duplicate logs of partitions whose log in another directory is used.
     this.directories.deleteIf((duplicate) => this.isLeftByMove(duplicate))
@@ -247,7 +249,8 @@ export class ReplicaSet implements ReplicaOwner {
     this.creating++
     directory.replicas++
     const config = this.factory.settingsFor(slot.image).log
-    const request = { topic, topicId, partition, config, startOffset: this.alignment.initialOffset(slot) }
+    const incarnation = Math.min(slot.image.leaderEpoch, topicIncarnation(this.replicaDeps.membership.image, topicId))
+    const request = { topic, topicId, incarnation, partition, config, startOffset: this.alignment.initialOffset(slot) }
     const wanted = (): boolean => !slot.removed
     this.directories.create(directory, request, wanted, (found) => {
       this.creating--

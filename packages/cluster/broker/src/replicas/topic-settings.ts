@@ -10,7 +10,14 @@ import {
   type Properties,
   type TopicConfig,
 } from '@millrace/settings'
-import { type ClusterImage, isLoading, wasRestored, isBeingCopied } from '@millrace/metadata'
+import {
+  type ClusterImage,
+  isLoading,
+  wasRestored,
+  isBeingCopied,
+  topicClosure,
+  type TopicClosure,
+} from '@millrace/metadata'
 import type { LogConfig } from '@millrace/storage'
 import { ThrottledReplicas } from './throttled-replicas.ts'
 
@@ -23,6 +30,7 @@ export interface TopicSettings {
   readonly mirror: MirrorSource | null
   /** A restore is writing its logs, so nothing else may. */
   readonly isLoading: boolean
+  readonly closure: TopicClosure | null
   /** Why the topic accepts no records from producers for now; null if it does. */
   readonly writeRefusal: string | null
   /** `leader.replication.throttled.replicas` and `follower.replication.throttled.replicas`; null if there are none. */
@@ -52,6 +60,7 @@ export function topicSettings(image: ClusterImage, topic: string, properties: Pr
     config,
     mirror: loading ? null : mirror,
     isLoading: loading,
+    closure: topicClosure(image, topic),
     writeRefusal: writeRefusal(image, topic),
     logAppendTime: config.messageTimestampType === 'LogAppendTime',
     throttledLeaders: ThrottledReplicas.of(configs, 'leader'),
@@ -81,6 +90,10 @@ export function topicSettings(image: ClusterImage, topic: string, properties: Pr
 }
 
 function writeRefusal(image: ClusterImage, topic: string): string | null {
+  const closure = topicClosure(image, topic)
+  if (closure === 'deleting') return `topic ${topic} is being deleted`
+  if (closure === 'undeleting')
+    return `topic ${topic} is being undeleted: wait, or run "millrace topic undelete" again if it was interrupted`
   if (!isBeingCopied(image, topic)) return null
   return isLoading(image, topic)
     ? `topic ${topic} is being restored: wait, or run "millrace restore" again if it was interrupted`

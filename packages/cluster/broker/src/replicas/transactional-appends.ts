@@ -91,7 +91,7 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
   end(marker: TransactionMarker, done: (error: ErrorCode) => void): void {
     const { deps, replica } = this
     // A copy accepts no marker and needs none: the transaction has written to a deleted topic of this name.
-    const isCopy = replica.settings.writeRefusal !== null
+    const isCopy = replica.settings.writeRefusal !== null && replica.settings.closure === null
     if (isCopy && !replica.producers.hasOpenTransaction(marker.producerId)) return done(replica.leaderError())
     const error = this.markerError(marker)
     if (error !== ErrorCode.NONE) return deps.responses.fail((code) => done(code), error)

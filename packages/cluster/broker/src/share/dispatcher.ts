@@ -97,8 +97,9 @@ export class Dispatcher implements WriterOwner {
     this.replicaRevision = replicaRevision
     if (settings !== this.settings) this.configure(settings)
     const limits = { maxBytes: 0, currentLeaderEpoch: leaderEpoch, isolation: settings.isolation, offsetsOnly: true }
-    const { highWatermark, lastStableOffset } = replica.fetchState(start, limits)
-    this.readableEnd = settings.isolation === 1 ? lastStableOffset : highWatermark
+    const { highWatermark, lastStableOffset, isClosed } = replica.fetchState(start, limits)
+    const end = settings.isolation === 1 ? lastStableOffset : highWatermark
+    this.readableEnd = isClosed === true ? 0 : end
     this.machine.advanceLogStart(start)
     if (this.machine.revision !== revision) this.changed()
     return ErrorCode.NONE

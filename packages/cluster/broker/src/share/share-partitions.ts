@@ -1,4 +1,4 @@
-import { RateLimitedLog, type World } from '@millrace/base'
+import { RateLimitedLog, type World, type Uuid } from '@millrace/base'
 import type { ClusterImage } from '@millrace/metadata'
 import { effectiveShareSettings, type Properties, type ShareSettings } from '@millrace/settings'
 import { deliveryCounters } from '@millrace/share'
@@ -80,6 +80,15 @@ export class LeaderSharePartitions implements SharePartitions {
       if (topic === undefined || dispatcher === null) return []
       return dispatcher.machine.deliveries.map((tally) => ({ topic, partition: key.partition, ...tally }))
     })
+  }
+
+  hasLocks(topicId: Uuid): boolean {
+    return [...this.partitions.values()].some(
+      ({ key, dispatcher }) =>
+        key.topicId === topicId &&
+        dispatcher !== null &&
+        (dispatcher.machine.counts.acquired > 0 || !dispatcher.writer.isIdle),
+    )
   }
 
   status(): ShareStatus {

@@ -1,4 +1,4 @@
-import type { ErrorCode } from '@millrace/base'
+import { type ErrorCode, type Uuid } from '@millrace/base'
 import type {
   Acknowledgement,
   AcquiredRange,
@@ -35,6 +35,8 @@ export interface ShareStates {
   reset(key: SharePartitionKey, startOffset: number, done: StateCallback): void
   /** Succeeds also if there is no state. */
   delete(key: SharePartitionKey, done: StateCallback): void
+  /** Brings back the state of an undeleted topic, unless a leader with a later epoch has read the present one. */
+  restore(key: SharePartitionKey, state: ShareState & { readonly leaderEpoch: number }, done: StateCallback): void
   /** Reads the state without its batches, and changes nothing. */
   summary(
     key: SharePartitionKey,
@@ -87,6 +89,8 @@ export interface SharePartitions {
   open(key: SharePartitionKey, memberId: string, ready: () => void): ShareReader
   lockDurationMs(groupId: string): number
   mayRenew(groupId: string): boolean
+  /** Whether members work on records of this topic, or their acknowledgements are not stored yet. */
+  hasLocks(topicId: Uuid): boolean
   /** The delivered but unfinished records of a group, in the partitions that its members use. */
   deliveries(groupId: string): readonly PartitionDeliveries[]
 }

@@ -421,6 +421,38 @@ describe('with slow uploads', () => {
     expect(points).toBeGreaterThanOrEqual(3)
   })
 
+  it('keeps what one broker has uploaded of a compacted log while another uploads its own', async () => {
+    using _ = overrideLimits(SMALL)
+    const slow = { 'remote.log.manager.copy.max.bytes.per.second': '100', 'log.cleaner.backoff.ms': '15000' }
+    const cluster = await UploadingCluster.with({}, { broker: slow, replicas: [1, 2] })
+    const settings = {
+      'cleanup.policy': 'compact',
+      'min.cleanable.dirty.ratio': '0',
+      'segment.ms': '1000',
+      'delete.retention.ms': '1000',
+      'min.compaction.lag.ms': '60000',
+    }
+    const write = (id: number, topic: string, key: string): Promise<unknown> => {
+      const value = key.startsWith('gone') ? null : Buffer.alloc(1000, 'v')
+      const batch = encodeBatch([{ key: Buffer.from(key), value, timestamp: cluster.wallMs }])
+      return cluster.answer((done) => cluster.named(id, `${topic}${id}`).produced.append(batch, -1, done))
+    }
+    for (const id of [1, 2]) {
+      for (const topic of ['table', 'events']) await cluster.topic(`${topic}${id}`, [[id]])
+      for (const [name, value] of Object.entries(settings))
+        cluster.set({ resourceKind: 2, resourceName: `table${id}` }, name, value)
+      await cluster.pass(100)
+      for (let key = 0; key < 20 + 20 * id; key++) await write(id, 'table', `${key}`)
+      for (let key = 0; key < 9; key++) await write(id, 'events', `${key}`)
+    }
+    const site = new Site(cluster)
+    for (let round = 0; round < 32; round++) {
+      for (const id of [1, 2]) await write(id, 'table', `gone-${round}`)
+      await cluster.pass(30_000)
+    }
+    expect(site.backups(1).status.pointAt).not.toBeNull()
+  })
+
   it('uploads a compacted log that takes longer than a cut may, while its tombstones expire', async () => {
     using _ = overrideLimits(SMALL)
     const topic = { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': '0', 'segment.ms': '1000' }

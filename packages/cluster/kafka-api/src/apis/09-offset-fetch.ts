@@ -1,7 +1,7 @@
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import type { Uuid } from '@millrace/base'
 import type { OffsetFetch, OffsetFetchResponse as FetchResult } from '@millrace/groups'
-import type { ClusterImage } from '@millrace/metadata'
+import { type ClusterImage, topicClosure } from '@millrace/metadata'
 import type { OffsetFetchRequest, OffsetFetchResponse } from '@millrace/protocol'
 import { Operation, ResourceType } from '@millrace/security'
 import { type AccessRule, splitByAccess } from '../access/access.ts'
@@ -91,6 +91,8 @@ class GroupOffsetFetch implements CoordinatorRequest<FetchResult, GroupResponse>
   private readonly image: ClusterImage
   private readonly key: TopicKey
   private readonly requireStable: boolean
+  /** The requested topics whose offsets an undelete may still bring back. */
+  private readonly undeleting: readonly string[]
   private readonly member: { readonly memberId: string | null; readonly memberEpoch: number }
   /** `foundName` is null for a topic that does not exist. Null instead of a list means all topics. */
   private readonly topics: readonly (RequestedTopic & { readonly foundName: string | null })[] | null
@@ -108,6 +110,9 @@ class GroupOffsetFetch implements CoordinatorRequest<FetchResult, GroupResponse>
     const resolveName = (topic: RequestedTopic): string | null =>
       key === 'name' ? topic.name : (findTopic(image, topic, key)?.name ?? null)
     this.topics = topics?.map((topic) => ({ ...topic, foundName: resolveName(topic) })) ?? null
+    this.undeleting = (this.topics ?? []).flatMap(({ foundName }) =>
+      foundName !== null && topicClosure(image, foundName) === 'undeleting' ? [foundName] : [],
+    )
   }
 
   request(reply: OffsetFetch['reply']): OffsetFetch {
@@ -121,6 +126,12 @@ class GroupOffsetFetch implements CoordinatorRequest<FetchResult, GroupResponse>
 
   toResponse({ error, topics }: FetchResult): GroupResponse {
     if (error !== ErrorCode.NONE) return this.failed(error)
+    if (
+      topics.some(
+        ({ name, partitions }) => this.undeleting.includes(name) && partitions.some(({ offset }) => offset < 0),
+      )
+    )
+      return this.failed(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
     const { groupId } = this
     return { groupId, errorCode: error, topics: this.topics === null ? this.allTopics(topics) : this.inOrder(topics) }
   }

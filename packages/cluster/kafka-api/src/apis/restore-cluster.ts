@@ -40,6 +40,7 @@ const NO_RESULT = { fix: null, progress: '', report: new Uint8Array(0) }
 
 /**
  * ALTER on the cluster, as for changing ACLs, and DESCRIBE for the list. The copy of a topic also needs READ on its old name and CREATE on the new one.
+ * An undelete needs the same, and a deletion only what DeleteTopics needs.
  * Anyone who knows the random ID of a restore may follow it, whatever the restored ACLs say.
  */
 export const restoreClusterAccess: AccessRule<RestoreClusterRequest, RestoreClusterResponse> = ({
@@ -48,12 +49,17 @@ export const restoreClusterAccess: AccessRule<RestoreClusterRequest, RestoreClus
   deps,
 }) => {
   if (deps.restores()?.knows(restoreId) === true) return null
+  if (action === 'delete')
+    return permissions.canCluster(Operation.DELETE) || permissions.mayTopic(Operation.DELETE, topic)
+      ? null
+      : topicDenied('delete', topic)
   if (!permissions.mayCluster(action === 'list' ? Operation.DESCRIBE : Operation.ALTER))
     return { response: { ...NO_RESULT, ...CLUSTER_DENIED } }
-  if (action !== 'topic') return null
+  if (action !== 'topic' && action !== 'undelete') return null
   if (!permissions.mayTopic(Operation.READ, topic)) return topicDenied('read', topic)
-  const mayCreate = permissions.canCluster(Operation.CREATE) || permissions.mayTopic(Operation.CREATE, newName)
-  return mayCreate ? null : topicDenied('create', newName)
+  const created = action === 'topic' ? newName : topic
+  const mayCreate = permissions.canCluster(Operation.CREATE) || permissions.mayTopic(Operation.CREATE, created)
+  return mayCreate ? null : topicDenied('create', created)
 }
 
 function topicDenied(operation: string, topic: string): { response: RestoreClusterResponse } {
@@ -71,9 +77,9 @@ export const restoreCluster: Handler<RestoreClusterRequest, RestoreClusterRespon
     const principal = principalText(exchange.connection.caller.principal)
     deps.broker.world.log.info({ principal, ...options }, 'a restore was requested')
   }
-  const onCreated = (pointAt: number): void =>
+  const onChanged = (pointAt: number): void =>
     deps.changes?.report(exchange, restoredTopicChanges(deps.broker, request, pointAt))
-  exchange.respond(restores.follow(request, onCreated))
+  exchange.respond(restores.follow(request, onChanged))
 }
 
 /**

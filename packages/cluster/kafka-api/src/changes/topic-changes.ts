@@ -47,13 +47,15 @@ export const createTopicsChanges: Describe<Pick<CreateTopicsRequest, 'topics'>, 
     })
 }
 
-/** The creation of a topic from a restore point, with its origin. */
+/** The creation of a topic from a restore point, with its origin, or its deletion after one. */
 export function restoredTopicChanges(
   { image }: BrokerContext,
   request: RestoreClusterRequest,
   pointAt: number,
 ): readonly Change[] {
-  const topic = image.topicByName(request.newName)
+  if (request.action === 'delete')
+    return [{ type: 'topic', name: request.topic, id: request.topicId, action: 'delete' }]
+  const topic = image.topicByName(request.action === 'topic' ? request.newName : request.topic)
   if (topic === null) return []
   const origin = Object.entries({ 'restored.topic': request.topic, 'restored.point': new Date(pointAt).toISOString() })
   return [creation(topic, [...image.configs({ kind: 'topic', name: topic.name }), ...origin])]

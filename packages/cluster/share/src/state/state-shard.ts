@@ -104,6 +104,10 @@ export class StateShard implements CoordinatorMachine<StateRequest> {
         return before ?? this.createSnapshot(operation, wallMs)
       case StateAction.reset:
         return before === null ? this.createSnapshot(operation, wallMs) : reset(before, operation, wallMs)
+      case StateAction.restore:
+        return before !== null && before.leaderEpoch > operation.leaderEpoch
+          ? nextSnapshot(before, wallMs)
+          : this.restored(operation, wallMs)
       case StateAction.delete:
         return null
       case StateAction.summary:
@@ -122,6 +126,12 @@ export class StateShard implements CoordinatorMachine<StateRequest> {
     if (!this.host.hasTopic(topicId)) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     const stateEpoch = this.host.randomBelow(EPOCHS)
     return { ...NO_STATE, stateEpoch, startOffset, snapshotEpoch: 0, createTimestamp: wallMs, writeTimestamp: wallMs }
+  }
+
+  private restored(operation: StateOperation, wallMs: number): ShareSnapshot | ErrorCode {
+    const { leaderEpoch, deliveryCompleteCount, batches } = operation
+    const created = this.createSnapshot(operation, wallMs)
+    return typeof created === 'number' ? created : { ...created, leaderEpoch, deliveryCompleteCount, batches }
   }
 
   private newRecords(): Records {

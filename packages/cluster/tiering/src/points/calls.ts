@@ -12,6 +12,8 @@ export interface LogSummary extends LogBounds {
   readonly purgedEnd: number
   readonly localBytes: number
   readonly isCompacted: boolean
+  /** Brokers of Millrace 0.1 leave it out. */
+  readonly isTiered?: boolean
 }
 
 /** Offsets of a partition that the bucket lacks. */

@@ -245,7 +245,8 @@ export class PointWriter {
       const key = partitionKey(note)
       const log = this.logs.get(key) as SavedLog
       assert(missingRanges(log.extents, note).length === 0, 'a restore point lacks records of its cut')
-      if (log.head !== null) tieredTopics[log.topicId] = this.sequence
+      // An undelete reuses the prefix, so no purge may run there even if the point has nothing in it.
+      if (log.head !== null || note.isTiered === true) tieredTopics[log.topicId] = this.sequence
       logBytes += log.bytes
       next.set(key, log)
       if (logs.set(key, log).size % LOGS_PER_STEP === 0) yield

@@ -20,7 +20,7 @@ import { api } from '../api.ts'
 export const RestoreClusterRequest = message({
   key: 29_000,
   name: 'RestoreClusterRequest',
-  versions: [0, 1],
+  versions: [0, 2],
   flexible: 0,
   fields: {
     /** Random. Only the first request with this ID starts a restore. */
@@ -31,7 +31,10 @@ export const RestoreClusterRequest = message({
     allowMissing: bool,
     /** -1: no limit. */
     maxReplicationFactor: int32,
-    /** `cluster` and `topic` restore, `list` returns the restore points, and `verify` reads all of one. */
+    /**
+     * `cluster` and `topic` restore, `list` returns the restore points, and `verify` reads all of one. Since version 2,
+     * `delete` takes a point and deletes a topic, and `undelete` brings one back.
+     */
     action: since(1, string, 'cluster'),
     /** Selects the newest restore point that is not after this time. -1: the newest. */
     atMs: since(1, int64, -1),
@@ -39,6 +42,8 @@ export const RestoreClusterRequest = message({
     fromSnapshot: since(1, bool, false),
     topic: since(1, string, ''),
     newName: since(1, string, ''),
+    /** The topic to delete. A request that is repeated must not delete a later topic of that name. */
+    topicId: since(2, string, ''),
   },
 })
 export type RestoreClusterRequest = TypeOf<typeof RestoreClusterRequest>
@@ -47,7 +52,7 @@ export type RestoreClusterRequest = TypeOf<typeof RestoreClusterRequest>
 export const RestoreClusterResponse = message({
   key: 29_000,
   name: 'RestoreClusterResponse',
-  versions: [0, 1],
+  versions: [0, 2],
   flexible: 0,
   fields: {
     errorCode: int16,
@@ -72,7 +77,7 @@ export const RestoreMetadataRequest = message({
   flexible: 0,
   fields: {
     attempt: uuid,
-    /** `begin`, `add`, `end` or `topic`. */
+    /** One of the steps of `RestoreStep` in `@millrace/metadata`. */
     step: string,
     records: bytes,
     topics: array(

@@ -12,9 +12,9 @@ import {
 } from '@millrace/base'
 import type { Broker } from '@millrace/broker'
 import type { Client } from '@millrace/client'
-import { restoreAttempt, topicSource } from '@millrace/metadata'
+import { restoreAttempt, isBeingCopied, topicClosure, topicIncarnation } from '@millrace/metadata'
 import type { ScheduleStatus, TopicScheduler } from '@millrace/scheduler'
-import { mirrorSource, parseBoolean, parseInteger, TOPIC_KEYS } from '@millrace/settings'
+import { parseBoolean, parseInteger, TOPIC_KEYS } from '@millrace/settings'
 import type { NodeCluster } from '../cluster/node-cluster.ts'
 import type { HealthReason } from '../http/health.ts'
 import { schedulerModule } from '../lazy-modules.ts'
@@ -138,17 +138,19 @@ export class NodeScheduler {
     for (const target of this.targets) {
       const { id = '', partitions: [partition] = [] } = image.topicByName(scheduleTopic(target)) ?? {}
       if (partition?.replicas.includes(config.nodeId) !== true || scheduleTargetProblem(target) !== null) continue
+      if (topicClosure(image, scheduleTopic(target)) === 'undeleting') continue
       const isLeader = partition.leader === config.nodeId
-      yield [id, { target, isLeader, isActive: isLeader && this.mayDeliver(target) }]
+      yield [
+        `${id}/${topicIncarnation(image, id)}`,
+        { target, isLeader, isActive: isLeader && this.mayDeliver(target) },
+      ]
     }
   }
 
   /** While either topic is a mirror, the source cluster delivers. One that is being restored is incomplete. */
   private mayDeliver(target: string): boolean {
     const { image } = this.deps.broker.context
-    const isWritable = (name: string): boolean =>
-      mirrorSource(image.configs({ kind: 'topic', name })) === null &&
-      topicSource(image, image.topicByName(name)?.id ?? '') === null
+    const isWritable = (name: string): boolean => !isBeingCopied(image, name) && topicClosure(image, name) === null
     return (
       isWritable(target) && isWritable(scheduleTopic(target)) && parseBoolean(this.setting(target, 'scheduler.enable'))
     )

@@ -242,6 +242,8 @@ export class GroupCoordinator implements Groups {
     for (const one of missing) deleted.set(`${one.topic}/${one.topicId ?? ''}`, one)
     // A shard that is loading drops this call, and gets the next one when it is loaded.
     shard.schedule((machine) => {
+      // A topic that has been undeleted since may have its offsets back already.
+      for (const [key, { topicId = '' }] of deleted) if (this.host.image.topics.has(topicId)) deleted.delete(key)
       const { records, responses, rebalances } = machine.partitionsDeleted([...deleted.values()])
       const gone = new Map<string, MissingPartitions>()
       for (const [key, one] of deleted) {

@@ -54,6 +54,10 @@ export class ShareStatePersister implements ShareStates {
     this.add(buildOperation(StateAction.delete, key), (error) => done(error, null))
   }
 
+  restore(key: SharePartitionKey, state: State, done: StateCallback): void {
+    this.add(buildOperation(StateAction.restore, key, state), (error) => done(error, null))
+  }
+
   summary(key: SharePartitionKey, done: StateCallback<Omit<State, 'batches'>>): void {
     this.add(buildOperation(StateAction.summary, key), done)
   }

@@ -1,0 +1,29 @@
+import { ErrorCode } from '@millrace/base'
+import type { CallContext } from './decision.ts'
+import type { GroupRegistry } from './registry.ts'
+import type { RestorePositions } from './requests.ts'
+import { newTopicState } from './share/topic-states.ts'
+
+/** Handles {@link RestorePositions}. It never replaces another offset, so it can be repeated or arrive late. */
+export function restorePositions(registry: GroupRegistry, request: RestorePositions, call: CallContext): void {
+  const { groupId, topicId, offsets, reply } = request
+  const { out } = call
+  const topic = registry.context.topics.byId(topicId)
+  const group = registry.get(groupId)
+  if (topic === null) return out.respond(groupId, reply, { error: ErrorCode.UNKNOWN_TOPIC_ID })
+  const takesState = group?.type === 'share' && !group.replayed.states.isDeletingGroup
+  if (offsets === null ? !takesState : group?.type === 'share')
+    return out.respond(groupId, reply, { error: ErrorCode.GROUP_ID_NOT_FOUND })
+  if (takesState && !group.replayed.states.topics.has(topicId))
+    group.changes.request([[topicId, { ...newTopicState(topic.name), known: topic.partitions }]], call)
+  for (const { partition, offset, leaderEpoch, metadata } of offsets ?? []) {
+    const present = registry.offsetsOf(groupId)?.get(topic.name, partition)?.offset ?? offset
+    // The record would also supersede the offset of an open transaction.
+    if (registry.pending.has(groupId, topic.name, partition))
+      return out.respond(groupId, reply, { error: ErrorCode.UNSTABLE_OFFSET_COMMIT })
+    if (present !== offset) continue
+    const value = { offset, leaderEpoch, metadata, commitMs: out.dateMs, expireMs: -1, ownExpireMs: -1, topicId }
+    out.record({ name: 'offsetCommit', key: { groupId, topic: topic.name, partition }, value })
+  }
+  out.respond(groupId, reply, { error: ErrorCode.NONE })
+}
