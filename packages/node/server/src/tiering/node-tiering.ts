@@ -22,6 +22,8 @@ import { buildReport } from './restore-report.ts'
 import { RestoreRun } from './restore-run.ts'
 import { RestoreWorkers } from './restore-tasks.ts'
 import { Snapshots, type TieringNode } from './snapshots.ts'
+import { serveTopicCalls } from './topic-calls.ts'
+import { ClosedTopics } from './topic-deletion.ts'
 
 const RUNNING: RestoreClusterResponse = {
   errorCode: ErrorCode.NONE,
@@ -49,12 +51,17 @@ export class NodeTiering implements Restores {
   private readonly node: TieringNode
   private readonly snapshots: Snapshots
   private readonly workers: RestoreWorkers
+  private readonly closedTopics: ClosedTopics
   private readonly restores = new Map<string, TrackedRestore>()
 
   constructor(node: TieringNode) {
     this.node = node
     this.snapshots = new Snapshots(node)
     this.workers = new RestoreWorkers(node)
+    this.closedTopics = new ClosedTopics(node, (attempt) =>
+      [...this.restores.values()].some(({ run, result }) => run.attempt === attempt && result === null),
+    )
+    serveTopicCalls(node.broker)
     this.points = node.broker.backups as Backups
     this.points.enable()
     this.backups = new NodeBackups(this.points)
@@ -63,10 +70,12 @@ export class NodeTiering implements Restores {
   start(): void {
     this.snapshots.start()
     this.points.start()
+    this.closedTopics.start()
   }
 
   async stop(): Promise<void> {
     this.workers.stop()
+    this.closedTopics.stop()
     await Promise.all([
       this.points.flush(),
       this.snapshots.stop(),
@@ -83,19 +92,22 @@ export class NodeTiering implements Restores {
     return this.restores.has(restoreId)
   }
 
-  follow(request: RestoreClusterRequest, onCreated: (pointAt: number) => void): RestoreClusterResponse {
+  follow(request: RestoreClusterRequest, onChanged: (pointAt: number) => void): RestoreClusterResponse {
     let followed = this.restores.get(request.restoreId)
     if (followed === undefined) {
       // A command that was interrupted and repeated follows the restore that it has started.
       const alike = [...this.restores].filter(([, one]) => one.request.action === request.action)
       const running = new Set(alike.flatMap(([, one]) => (one.result === null ? [one] : [])))
       followed = [...running].find((one) => optionsKey(one.request) === optionsKey(request))
+      // A script may delete any number of topics at once.
+      if (followed === undefined && request.action === 'delete' && running.size >= MAX_RUNNING)
+        return { ...RUNNING, progress: 'waiting for other deletions' }
       if (followed === undefined && running.size >= (request.action === 'cluster' ? 1 : MAX_RUNNING))
         return failed(
           `A restore with other options is running: ${[...running][0]?.run.progress}.`,
           'Wait until it has ended.',
         )
-      this.restores.set(request.restoreId, (followed ??= this.begin(request, onCreated)))
+      this.restores.set(request.restoreId, (followed ??= this.begin(request, onChanged)))
       // A running restore keeps its first ID.
       for (const [id, one] of alike.slice(0, -KEPT_RESTORES))
         if (one.result !== null || id !== one.request.restoreId) this.restores.delete(id)
@@ -118,24 +130,26 @@ export class NodeTiering implements Restores {
     this.backups.metrics(into)
   }
 
-  private begin(request: RestoreClusterRequest, onCreated: (pointAt: number) => void): TrackedRestore {
+  private begin(request: RestoreClusterRequest, onChanged: (pointAt: number) => void): TrackedRestore {
     const { log } = this.node.broker.context.world
     const followed: TrackedRestore = { run: new RestoreRun(this.node, request), request, result: null }
-    followed.run.run(onCreated).then(
+    followed.run.run(onChanged).then(
       (report) => {
         const { action, dryRun, topic, newName } = request
         if (action === 'cluster' && !dryRun) log.info({}, 'the cluster was restored')
         if (action === 'topic' && !dryRun) log.info({ topic: newName, source: topic }, 'a topic was restored')
+        if (action === 'undelete' && !dryRun) log.info({ topic }, 'a topic was undeleted')
         followed.result = { ...RUNNING, report: Buffer.from(JSON.stringify(report)) }
       },
       (error: Error) => {
         const fix = error instanceof MillraceError && error.code === 'REQUEST_REFUSED' ? error.fix : null
-        if (fix === null) log.warn({ error }, 'the restore failed')
+        const work = { delete: 'deletion', undelete: 'undelete' }[request.action] ?? 'restore'
+        if (fix === null) log.warn({ error }, `the ${work} failed`)
         followed.result =
           fix === null
             ? failed(
-                `The restore failed while ${followed.run.progress}. ${error.message}`,
-                'Correct the cause, and run the restore again.',
+                `The ${work} failed while ${followed.run.progress}. ${error.message}`,
+                `Correct the cause, and run the ${work} again.`,
               )
             : failed(error.message, fix)
       },

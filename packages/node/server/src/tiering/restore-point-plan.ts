@@ -22,6 +22,7 @@ import {
   TOPICS_PREFIX,
   withoutObjects,
 } from '@millrace/tiering'
+import { type Properties } from '@millrace/settings'
 import {
   checkOneHistory,
   listPartitions,
@@ -64,9 +65,14 @@ export async function planRestore(bucket: Bucket, target: RestoreTarget, choice:
   const notes: string[] = []
   if (choice.atMs < 0 && (snapshots.at(-1)?.owner.counter ?? 0) > point.owner.counter)
     notes.push('Another cluster was restored from this bucket after the point was taken. Its changes are not included.')
-  const { commonPrefixes } = await bucket.list({ prefix: TOPICS_PREFIX, delimited: true })
-  const uploadedTopics = new Set(commonPrefixes.flatMap((prefix) => parseTopicPrefix(prefix)?.topicId ?? []))
-  const topics = await planTopics(bucket, { point, target, laterOwners, uploadedTopics, notes })
+  const planning = {
+    point,
+    gap: laterOwners * RESTORE_GAP,
+    defaults: lostDefaults(point, target),
+    maxReplicationFactor: target.maxReplicationFactor,
+    notes,
+  }
+  const topics = await planTopics(bucket, [...point.image.topics.values()], planning)
   const { image, retention, takenMs } = point
   return {
     url: bucket.url,
@@ -138,21 +144,29 @@ function checkNotStale({ takenMs, logs, image: saved }: RestorePoint, snapshot: 
 
 interface Planning {
   readonly point: RestorePoint
-  readonly target: RestoreTarget
-  readonly laterOwners: number
-  /** The topics with tiered objects, which may be later than the point. */
-  readonly uploadedTopics: ReadonlySet<Uuid>
+  /** How far head versions continue above those of the point. */
+  readonly gap: number
+  /** The defaults of the point that the brokers no longer have. */
+  readonly defaults: Properties
+  readonly maxReplicationFactor: number
   readonly notes: string[]
 }
 
-async function planTopics(bucket: Bucket, planning: Planning): Promise<readonly PlannedTopic[]> {
-  const { point, target, notes } = planning
+/** Plans topics of a point that keep their IDs and their remote tiers. */
+export async function planTopics(
+  bucket: Bucket,
+  wanted: readonly TopicImage[],
+  planning: Planning,
+): Promise<readonly PlannedTopic[]> {
+  const { point, defaults, maxReplicationFactor, notes } = planning
   const { image } = point
   const logs = await bucket.runInTurns(groupInSteps(point.logs, partitionKey))
-  const defaults = lostDefaults(point, target)
+  // Tiered objects may be later than the point.
+  const { commonPrefixes } = await bucket.list({ prefix: TOPICS_PREFIX, delimited: true })
+  const uploadedTopics = new Set(commonPrefixes.flatMap((prefix) => parseTopicPrefix(prefix)?.topicId ?? []))
   const topics: PlannedTopic[] = []
   let count = 0
-  for (const { id: topicId, name: topic, partitions: saved } of [...image.topics.values()].toSorted((one, other) =>
+  for (const { id: topicId, name: topic, partitions: saved } of wanted.toSorted((one, other) =>
     one.name < other.name ? -1 : 1,
   )) {
     if (topicSource(image, topicId) !== null) {
@@ -161,9 +175,13 @@ async function planTopics(bucket: Bucket, planning: Planning): Promise<readonly 
     }
     const partitions = await mapConcurrently([...saved], async (partition) => {
       if (++count % PARTITIONS_PER_TURN === 0) await bucket.sleep(0)
-      return planPartition(bucket, { partition, log: logs.get(partitionKey(partition))?.[0] }, planning)
+      return planPartition(
+        bucket,
+        { partition, log: logs.get(partitionKey(partition))?.[0] },
+        { ...planning, uploadedTopics },
+      )
     })
-    const replicationFactor = Math.min(targetReplicas(saved[0] as PartitionImage).length, target.maxReplicationFactor)
+    const replicationFactor = Math.min(targetReplicas(saved[0] as PartitionImage).length, maxReplicationFactor)
     topics.push({
       topic,
       topicId,
@@ -178,7 +196,7 @@ async function planTopics(bucket: Bucket, planning: Planning): Promise<readonly 
       `The point does not cover ${pluralize(excluded.length, 'topic')} (backup.enable): ${excluded.slice(0, 20).join(', ')}. Such topics keep only their records in tiered storage.`,
     )
   return mapConcurrently(topics, async (topic) => {
-    const uploaded = planning.uploadedTopics.has(topic.topicId) ? await listPartitions(bucket, topic) : []
+    const uploaded = uploadedTopics.has(topic.topicId) ? await listPartitions(bucket, topic) : []
     return { ...topic, abandonedPartitions: uploaded.filter((partition) => partition >= topic.partitions.length) }
   })
 }
@@ -190,7 +208,7 @@ async function planPartition(
     partition: { topic, topicId, partition, leaderEpoch },
     log,
   }: { readonly partition: PartitionImage; readonly log: SavedLog | undefined },
-  { point, laterOwners, uploadedTopics }: Planning,
+  { point, gap, uploadedTopics }: Planning & { readonly uploadedTopics: ReadonlySet<Uuid> },
 ): Promise<PlannedPartition> {
   const known = { topic, topicId, partition, leaderEpoch, head: point.image.tierHead(topicId, partition) }
   // Uploads of an excluded topic cause no new point, so all of them may be later than this one.
@@ -200,7 +218,7 @@ async function planPartition(
   const saved = log.head ?? (isTiered(point.image, topic) || uploadedTopics.has(topicId) ? NO_TIER_HEAD : null)
   const head = saved && {
     ...saved,
-    version: saved.version + laterOwners * RESTORE_GAP,
+    version: saved.version + gap,
     startOffset: Math.max(saved.startOffset, log.startOffset),
   }
   return { ...withoutObjects({ ...known, head: null }), head, log }

@@ -33,6 +33,8 @@ import { restoreTopic } from './restore-topic.ts'
 import { readState } from './saved-state.ts'
 import { type TieringNode, writeSnapshot } from './snapshots.ts'
 import { salvageTiers } from './restore-salvage.ts'
+import { backUpAndDelete } from './topic-deletion.ts'
+import { undeleteTopic } from './undelete.ts'
 
 const RECORDS_PER_STEP = 500
 /** Members that joined before the restore began can no longer send heartbeats, so their sessions expire. */
@@ -42,11 +44,11 @@ const HAS_MEMBERS: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_MEMBER_ID, E
 /** One attempt of a `RestoreCluster` request. A restore continues what earlier attempts have done. */
 export class RestoreRun {
   progress = 'checking the cluster'
+  readonly attempt: Uuid
   private readonly node: TieringNode
   private readonly broker: BrokerContext
   private readonly request: RestoreClusterRequest
   private readonly bucket: Bucket
-  private readonly attempt: Uuid
   private readonly context: RestoreContext
   private client: Client | null = null
 
@@ -60,15 +62,19 @@ export class RestoreRun {
   }
 
   /** Resolves with the result of the action, which the client gets as JSON. */
-  async run(onCreated: (pointAt: number) => void): Promise<object> {
+  async run(onChanged: (pointAt: number) => void): Promise<object> {
     const { request, context } = this
     try {
       if (request.action === 'cluster' || request.url !== '') this.checkLocation()
       if (request.action === 'list') return await listRestorePoints(this.bucket)
       if (request.action === 'verify') return await verifyPoint(context, request.atMs)
-      if (request.action === 'topic') return await restoreTopic(context, request, onCreated)
-      if (request.action !== 'cluster') throw refusal('This broker does not know that kind of restore.', 'Upgrade it.')
+      if (request.action === 'topic') return await restoreTopic(context, request, onChanged)
+      if (request.action === 'delete') return await backUpAndDelete(context, request, onChanged)
+      if (request.action !== 'cluster' && request.action !== 'undelete')
+        throw refusal('This broker does not know that kind of restore.', 'Upgrade it.')
       this.client = (await this.node.openCluster()).client({ clientId: this.attempt, retryTimeoutMs: 120_000 })
+      if (request.action === 'undelete')
+        return await undeleteTopic({ ...context, client: this.client }, request, onChanged)
       return await (request.dryRun ? this.dryRun(this.client) : this.restore(this.client))
     } finally {
       await this.cancel()

@@ -65,6 +65,11 @@ export function withoutMirroring(settings: Properties): Properties {
   return new Map([...settings].filter(([name]) => !MIRROR_SETTINGS.includes(name)))
 }
 
+/** Throttles name the replicas that a topic had. */
+export function withoutThrottles(settings: Properties): Properties {
+  return new Map([...settings].filter(([name]) => !name.endsWith('.throttled.replicas')))
+}
+
 /** Whether some brokers run a release without restore points. */
 export function hasOlderBrokers(image: ClusterImage): boolean {
   return brokersWithout(image, 'restorePoints').length > 0

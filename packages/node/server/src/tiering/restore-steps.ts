@@ -12,6 +12,7 @@ import {
   type RestoredTopic,
   type RestoreStep,
   settingForm,
+  type ClusterImage,
 } from '@millrace/metadata'
 import { RestoreMetadataApi } from '@millrace/protocol'
 import { RESTORE_GAP } from '@millrace/tiering'
@@ -44,9 +45,11 @@ export async function sendStep(controller: ControllerLink, step: RestoreStep): P
     }
     const { errorCode, errorMessage } = decode(response, 0, answer)
     if (errorCode === ErrorCode.NONE) return
+    const subject = ['begin', 'add', 'end'].includes(step.step) ? 'cluster' : 'topic'
+    const isDeletion = ['close', 'reopen', 'delete'].includes(step.step)
     throw new MillraceError(
       'REQUEST_REFUSED',
-      `This ${step.step === 'topic' ? 'topic' : 'cluster'} cannot be restored: ${errorMessage}.`,
+      isDeletion ? (errorMessage ?? '') : `This ${subject} cannot be restored: ${errorMessage}.`,
     )
   }
 }
@@ -57,7 +60,7 @@ export function* topicSteps(plan: RestorePlan): Iterable<readonly RestoredTopic[
   let step: RestoredTopic[] = []
   let partitions = 0
   for (const [at, topic] of topics.entries()) {
-    step.push(restoredTopic(topic, plan))
+    step.push(restoredTopic(topic, plan.snapshot.image, plan.laterOwners * RESTORE_GAP))
     partitions += topic.partitions.length
     if (partitions < PARTITIONS_PER_STEP && at < topics.length - 1) continue
     yield step
@@ -66,12 +69,13 @@ export function* topicSteps(plan: RestorePlan): Iterable<readonly RestoredTopic[
   }
 }
 
-function restoredTopic(
+/** `gap` is how far its leader epochs continue above those of the `lost` metadata. */
+export function restoredTopic(
   { topic: name, topicId, replicationFactor, settings, partitions, abandonedPartitions = [] }: PlannedTopic,
-  { snapshot: { image: lost }, laterOwners }: RestorePlan,
+  lost: ClusterImage,
+  gap: number,
 ): RestoredTopic {
-  const leaderEpoch =
-    partitions.reduce((highest, one) => Math.max(highest, one.leaderEpoch), 0) + laterOwners * RESTORE_GAP
+  const leaderEpoch = partitions.reduce((highest, one) => Math.max(highest, one.leaderEpoch), 0) + gap
   const records: MetadataRecord[] = Array.from(settings, ([key, value]) =>
     configRecord({ kind: 'topic', name }, key, value),
   )

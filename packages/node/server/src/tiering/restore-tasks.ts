@@ -1,4 +1,4 @@
-import { pluralize, MillraceError, sizeText, type Timer, type Uuid } from '@millrace/base'
+import { pluralize, MillraceError, sizeText, type Timer, type Uuid, ZERO_UUID } from '@millrace/base'
 import { array, bool, int32, int64, message, nullableString, string, type TypeOf, uuid } from '@millrace/codec'
 import { api } from '@millrace/protocol'
 import { Bucket, type RestorePoint, type SavedLog } from '@millrace/tiering'
@@ -45,7 +45,7 @@ export class RestoreWorkers {
 
   private renew(task: RestoreTask & { readonly attempt: Uuid }): RestoreWorker {
     const { context } = this.node.broker
-    const id = `${task.attempt} ${task.kind}`
+    const id = `${task.attempt} ${task.kind} ${task.targetId}`
     const known = this.running.get(id)
     known?.expiry.cancel()
     const worker =
@@ -85,7 +85,7 @@ export async function runTask(
     const statuses = await pollWorkers(context, task)
     for (const text of statuses.flatMap((status) => status.damage)) damage.add(text)
     const done = new Set(statuses.flatMap((status) => status.done))
-    if (task.kind === 'copy' && !image.topics.has(task.targetId)) throw failure('The new topic was deleted.')
+    if (task.targetId !== ZERO_UUID && !image.topics.has(task.targetId)) throw failure('The new topic was deleted.')
     if (done.size === logs.length) return [...damage]
     const sum = (field: 'bytes' | 'steps'): number => statuses.reduce((all, status) => all + status[field], 0)
     const partitions = `${done.size} of ${pluralize(logs.length, 'partition')}`

@@ -17,6 +17,7 @@ import {
   type TopicImage,
   topicSource,
   topicSourceRecord,
+  topicClosure,
 } from '@millrace/metadata'
 import type { RestoreClusterRequest } from '@millrace/protocol'
 import type { ListedPoint, RestorePoint, SavedLog } from '@millrace/tiering'
@@ -37,6 +38,7 @@ import {
   pinnedSettings,
   tooFewBrokers,
   withoutMirroring,
+  withoutThrottles,
 } from './restore-settings.ts'
 import { sendStep } from './restore-steps.ts'
 import { type RestoreContext, runTask } from './restore-tasks.ts'
@@ -122,6 +124,11 @@ async function candidatePoints(
   const begun = existing && topicSource(image, existing.id)
   if (existing !== null && begun === null)
     throw refusal(`Topic ${newName} already exists.`, 'Choose another name with --as.')
+  if (topicClosure(image, newName) === 'undeleting')
+    throw refusal(
+      `Topic ${newName} is being undeleted.`,
+      `If that was interrupted, run: millrace topic undelete ${newName}`,
+    )
   const points = await relatedPoints(bucket)
   const chosen = choosePoint(bucket, points, atMs)
   const candidates = atMs < 0 ? points.toReversed() : [chosen]
@@ -181,9 +188,7 @@ function planCopy(
   const blocker = tooFewBrokers(image, [{ topic: topic.name, replicationFactor }])
   if (blocker !== null) throw blocker
   const defaults = changedDefaults(point, clusterProperties(broker), brokerOverrides(image))
-  const settings = [...withoutMirroring(pinnedSettings(point, topic.name, { defaults, notes }))].filter(
-    ([key]) => !key.endsWith('.throttled.replicas'),
-  )
+  const settings = [...withoutThrottles(withoutMirroring(pinnedSettings(point, topic.name, { defaults, notes })))]
   if (request.atMs < 0 && image.topics.has(topic.id))
     notes.push(
       `This is a copy of the topic that has the name ${topic.name} now. For an earlier state, or a deleted topic with that name, use --at.`,

@@ -1,4 +1,4 @@
-import { ErrorCode, IoError, MillraceError, OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, type Uuid } from '@millrace/base'
+import { IoError, MillraceError, OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, type Uuid, ZERO_UUID } from '@millrace/base'
 import type { BrokerContext, BrokerTiering, Replica } from '@millrace/broker'
 import { topicSource } from '@millrace/metadata'
 import { isTransactional, splitBatches } from '@millrace/records'
@@ -31,7 +31,7 @@ export interface RestoreTask {
   readonly kind: 'load' | 'fence' | 'copy'
   /** Its key. */
   readonly point: string
-  /** The topics of a copy. */
+  /** The topics of a copy. An undelete loads the one topic that both name. They are zero for a whole cluster. */
   readonly sourceId: Uuid
   readonly targetId: Uuid
   readonly allowMissing: boolean
@@ -58,8 +58,8 @@ export function taskLogs({ image, logs }: RestorePoint, { kind, sourceId }: Rest
   const coordinated = COORDINATED.map((name) => image.topicByName(name)?.id)
   return logs.filter(({ topicId, startOffset, endOffset }) => {
     if (startOffset >= endOffset) return false
-    if (kind === 'load') return topicSource(image, topicId) === null
-    return kind === 'copy' ? topicId === sourceId : coordinated.includes(topicId)
+    if (sourceId !== ZERO_UUID) return topicId === sourceId
+    return kind === 'load' ? topicSource(image, topicId) === null : coordinated.includes(topicId)
   })
 }
 
@@ -101,8 +101,10 @@ export class RestoreWorker {
   private explain(error: Error): string {
     if (!(error instanceof IoError) || (error.code !== 'EIO' && error.code !== 'ENOENT')) return error.message
     const choices =
-      this.task.kind === 'copy' ? 'delete the new topic' : 'add --allow-missing, or start the nodes with empty disks'
-    return `${this.task.point} is damaged: ${error.message}. Recover the object from an older version, or ${choices} and choose an earlier point with --at.`
+      this.task.targetId !== ZERO_UUID
+        ? 'delete the new topic'
+        : 'add --allow-missing, or start the nodes with empty disks'
+    return `${this.task.point} is damaged: ${error.message}. Recover the object from an older version, or ${choices} and choose an earlier point with "millrace restore --at".`
   }
 
   private async pass(): Promise<void> {
@@ -111,7 +113,7 @@ export class RestoreWorker {
     if (led === null) return
     if (this.task.kind === 'fence') return this.fence(led)
     this.status.done = led
-      .filter(({ log, replica }) => replica.latestOffset(-1, 0).offset >= log.endOffset)
+      .filter(({ log, replica }) => (replica.copied.committedEnd ?? -1) >= log.endOffset)
       .map(({ index }) => index)
     const behind = led.filter(
       ({ log, replica }) => replica.copied.isLoading && replica.copied.endOffset < log.endOffset,
@@ -135,10 +137,11 @@ export class RestoreWorker {
       const topicId = this.task.kind === 'copy' ? this.task.targetId : log.topicId
       const partition = image.partition(topicId, log.partition)
       if (partition === null || replicas.isCreatingLeader(topicId, log.partition)) return null
+      // The topic may have been deleted, and undeleted from another point.
+      if ((topicSource(image, topicId) ?? this.task).point !== this.task.point) return null
       if (partition.leader !== config.nodeId) continue
       const replica = replicas.findById(topicId, log.partition)
-      if (typeof replica !== 'number' && replica.earliestOffset(-1).error === ErrorCode.NONE)
-        led.push({ index, log, replica })
+      if (typeof replica !== 'number' && replica.copied.committedEnd !== null) led.push({ index, log, replica })
     }
     return led
   }

@@ -45,16 +45,20 @@ import {
   topicOffsets,
   writeBatch,
 } from './records.ts'
-import { RESTORE, runRestore } from './restore.ts'
+import { backUpAndDelete, RESTORE, runRestore } from './restore.ts'
 import type {
   BackupVerification,
   BucketOptions,
+  DeletionOptions,
+  DeletionReport,
   RestoreOptions,
   RestorePoint,
   RestorePointOptions,
   RestoreReport,
   RestoreTopicOptions,
   TopicRestoreReport,
+  UndeleteOptions,
+  UndeleteReport,
 } from './restore.ts'
 import { ScramAdmin } from './scram.ts'
 import { ShareGroupAdmin } from './share-groups.ts'
@@ -379,6 +383,27 @@ export class Admin {
   async restoreTopic(topic: string, options: RestoreTopicOptions = {}): Promise<TopicRestoreReport> {
     check('admin.restoreTopic', RESTORE.topic, { topic, options })
     return this.calls.run(options, (call) => runRestore(call, 'topic', { ...options, topic }))
+  }
+
+  /**
+   * Stops the writes and deliveries of a topic, takes a restore point and deletes the topic, so that `undeleteTopic`
+   * loses nothing. If that is not possible, it deletes nothing and reports the problem. A broker does the work, and
+   * continues if the call is cancelled.
+   */
+  async backUpAndDeleteTopic(name: string, options: DeletionOptions = {}): Promise<DeletionReport> {
+    check('admin.backUpAndDeleteTopic', RESTORE.delete, { name, options })
+    const { onProgress: _, topicId, ...limits } = options
+    const findId = async (): Promise<string> => topicId ?? (await this.describeTopic(name, limits)).topicId
+    return this.calls.run(options, (call) => backUpAndDelete(call, { name, findId }, options))
+  }
+
+  /**
+   * Brings back a deleted topic from the bucket, with its ID, its scheduled records and the positions of its groups.
+   * Rejects with `MillraceError` REQUEST_REFUSED if that is refused or fails. An interrupted call can be repeated.
+   */
+  async undeleteTopic(name: string, options: UndeleteOptions = {}): Promise<UndeleteReport> {
+    check('admin.undeleteTopic', RESTORE.undelete, { name, options })
+    return this.calls.run(options, (call) => runRestore(call, 'undelete', { ...options, topic: name }))
   }
 
   /** The restore points in the cluster's bucket, the oldest first. */

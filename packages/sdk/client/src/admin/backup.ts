@@ -91,6 +91,6 @@ async function pollBackup(call: AdminCall, backupId: string): Promise<BackUpClus
   return response
 }
 
-async function lowestBroker(call: AdminCall): Promise<number> {
+export async function lowestBroker(call: AdminCall): Promise<number> {
   return Math.min(...(await describeCluster(call)).brokers.map(({ id }) => id))
 }

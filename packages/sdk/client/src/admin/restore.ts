@@ -2,7 +2,7 @@ import { argument, MillraceError } from '@millrace/base'
 import { RestoreClusterApi, type RestoreClusterRequest, type RestoreClusterResponse } from '@millrace/protocol'
 import { checkResponse } from '../cluster/check-response.ts'
 import { namedArguments, limits, OPTIONS } from './arguments.ts'
-import { describeCluster } from './brokers.ts'
+import { lowestBroker } from './backup.ts'
 import type { AdminCall, CallOptions } from './calls.ts'
 import { callback } from '../options.ts'
 
@@ -63,6 +63,54 @@ export interface TopicRestoreReport {
   readonly replicationFactor: number
   readonly bytes: number
   readonly partitions: readonly Pick<RestoredPartition, 'partition' | 'startOffset' | 'endOffset'>[]
+  readonly notes: readonly string[]
+}
+
+/** Options of `admin.undeleteTopic`. */
+export interface UndeleteOptions extends RestorePointOptions, Pick<RestoreOptions, 'dryRun' | 'maxReplicationFactor'> {
+  /** Selects the topic that had the name at this time, as it was when it was deleted. Default: the last one. */
+  readonly at?: number | Date
+}
+
+/** Options of `admin.backUpAndDeleteTopic`. */
+export interface DeletionOptions extends Omit<RestorePointOptions, 'at'> {
+  /** The topic is deleted only if it still has this ID. Default: the ID that it has when the call begins. */
+  readonly topicId?: string
+}
+
+/** The result of `admin.backUpAndDeleteTopic`. */
+export interface DeletionReport {
+  readonly name: string
+  /** The time of the restore point that has all records of the topic. Null if the topic was not deleted. */
+  readonly pointAt: number | null
+  /** Whether the cluster has a bucket. Without one, every deletion is final. */
+  readonly hasBucket: boolean
+  /** Why the topic was not deleted, or null. `admin.deleteTopic` deletes it without a restore point. */
+  readonly problem: string | null
+}
+
+/** The result of `admin.undeleteTopic`. */
+export interface UndeleteReport {
+  readonly isDryRun: boolean
+  readonly name: string
+  /** The ID that the topic had before, and has again. */
+  readonly topicId: string
+  readonly pointAt: number
+  /** Whether no acknowledged record is missing. Otherwise `notes` says what is, and what will run again. */
+  readonly isComplete: boolean
+  readonly bytes: number
+  /** The topics that come back with it, such as its schedule. */
+  readonly companions: readonly string[]
+  readonly partitions: readonly {
+    readonly partition: number
+    readonly startOffset: number
+    /** The end of the partition in the restore point. */
+    readonly endOffset: number
+    /** How many later offsets groups had already read. They stay without records, and more may be lost. */
+    readonly missing: number
+  }[]
+  /** The groups that get their offsets or their delivery state back. */
+  readonly groups: readonly { readonly group: string; readonly type: 'consumer' | 'share' }[]
   readonly notes: readonly string[]
 }
 
@@ -160,6 +208,13 @@ export const RESTORE = {
     topic: text,
     options: optional(objectOf<RestoreTopicOptions>(OPTIONS, { ...restore, ...bucket, as: optional(text) })),
   }),
+  delete: namedArguments({
+    name: text,
+    options: optional(
+      objectOf<DeletionOptions>(OPTIONS, { ...limits, topicId: optional(text), onProgress: point.onProgress }),
+    ),
+  }),
+  undelete: namedArguments({ name: text, options: optional(objectOf<UndeleteOptions>(OPTIONS, restore)) }),
   list: namedArguments({ options: optional(objectOf<BucketOptions>(OPTIONS, bucket)) }),
   verify: namedArguments({ options: optional(objectOf<RestorePointOptions>(OPTIONS, point)) }),
 }
@@ -167,17 +222,20 @@ export const RESTORE = {
 interface Results {
   readonly cluster: RestoreReport
   readonly topic: TopicRestoreReport
+  readonly delete: DeletionReport
+  readonly undelete: UndeleteReport
   readonly list: readonly RestorePoint[]
   readonly verify: BackupVerification
 }
 
 const POLL_MS = 100
+const UNDELETE_SINCE = 2
 
 /** Starts the action in a broker, and follows it to its end. */
 export async function runRestore<Action extends keyof Results>(
   call: AdminCall,
   action: Action,
-  options: RestoreOptions & RestoreTopicOptions & { readonly topic?: string },
+  options: RestoreOptions & RestoreTopicOptions & { readonly topic?: string; readonly topicId?: string },
 ): Promise<Results[Action]> {
   const {
     dryRun = false,
@@ -194,20 +252,34 @@ export async function runRestore<Action extends keyof Results>(
     action,
     ...source,
     newName,
+    topicId: options.topicId ?? '',
     dryRun,
     force,
     allowMissing,
     maxReplicationFactor,
   }
-  const { brokers } = await call.retry('restore', () => describeCluster(call))
   // Only the broker that runs a restore knows its progress.
-  const broker = Math.min(...brokers.map(({ id }) => id))
+  const broker = await call.retry('restore', () => lowestBroker(call))
   for (let shown = ''; ;) {
     const { progress, report } = await call.retry('restore', () => pollRestore(call, broker, request))
     if (report.length > 0) return JSON.parse(new TextDecoder().decode(report)) as Results[Action]
     if (progress !== shown) onProgress?.((shown = progress))
     await new Promise<void>((resolve) => cluster.world.after(POLL_MS, resolve))
   }
+}
+
+/** Deletes a topic after a restore point. A cluster that cannot do so is asked nothing about the topic. */
+export async function backUpAndDelete(
+  call: AdminCall,
+  { name, findId }: { readonly name: string; readonly findId: () => Promise<string> },
+  options: RestorePointOptions,
+): Promise<DeletionReport> {
+  const connection = await call.retry('delete a topic', async () => call.connection(await lowestBroker(call)))
+  if (!connection.supports(RestoreClusterApi))
+    return { name, pointAt: null, hasBucket: false, problem: 'the cluster has no bucket' }
+  if (connection.version(RestoreClusterApi) < UNDELETE_SINCE)
+    return { name, pointAt: null, hasBucket: true, problem: 'the brokers run an older release' }
+  return runRestore(call, 'delete', { ...options, topic: name, topicId: await findId() })
 }
 
 async function pollRestore(
@@ -218,7 +290,10 @@ async function pollRestore(
   const connection = await call.connection(broker)
   if (!connection.supports(RestoreClusterApi))
     throw new MillraceError('REQUEST_REFUSED', `Broker ${broker} has no remote storage to restore from.`, {
-      fix: 'Start all nodes of the new Millrace cluster with the remote.log.storage.url of the lost one.',
+      fix:
+        request.action === 'undelete'
+          ? 'Without a bucket, a deletion is final. Set remote.log.storage.url to get restore points from now on.'
+          : 'Start all nodes of the new Millrace cluster with the remote.log.storage.url of the lost one.',
     })
   const response = await connection.send(RestoreClusterApi, request)
   if (response.fix !== null)

@@ -48,7 +48,7 @@ export const RESTORE_BUGS: readonly PlantedBug[] = [
     ]),
     bug('a restore ends before the logs are loaded', [
       WORKER,
-      'replica.latestOffset(-1, 0).offset >= log.endOffset',
+      '(replica.copied.committedEnd ?? -1) >= log.endOffset',
       'true',
     ]),
   ].map((one) => rare('restores', one)),

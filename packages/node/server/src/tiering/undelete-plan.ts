@@ -1,0 +1,158 @@
+import { companionsOf, isInternalTopic, isoTime, type MillraceError } from '@millrace/base'
+import {
+  type ClusterImage,
+  metadataLevel,
+  type RestoredTopic,
+  supports,
+  topicClosure,
+  type TopicImage,
+  topicIncarnation,
+  topicSource,
+  topicSourceRecord,
+} from '@millrace/metadata'
+import type { RestoreClusterRequest } from '@millrace/protocol'
+import type { RestorePoint } from '@millrace/tiering'
+import { planTopics } from './restore-point-plan.ts'
+import { choosePoint, findDamage, readPoint, refusal, relatedPoints } from './restore-points.ts'
+import {
+  brokerOverrides,
+  changedDefaults,
+  clusterProperties,
+  tooFewBrokers,
+  withoutThrottles,
+} from './restore-settings.ts'
+import { restoredTopic } from './restore-steps.ts'
+import type { RestoreContext } from './restore-tasks.ts'
+
+/** More leader epochs and head versions than a partition uses between its last restore point and its deletion. */
+const UNDELETE_GAP = 1000
+
+interface Source {
+  /** The newest point that has the topic. */
+  readonly point: RestorePoint
+  readonly successor: RestorePoint | null
+  readonly topic: TopicImage
+}
+
+/** What an undelete will create, or has begun to fill. Making it changes nothing. */
+export interface UndeletePlan extends Source {
+  /** The topic and its missing companions. */
+  readonly topics: readonly RestoredTopic[]
+  readonly notes: readonly string[]
+}
+
+export async function planUndelete(context: RestoreContext, request: RestoreClusterRequest): Promise<UndeletePlan> {
+  const broker = context.node.broker.context
+  const { image } = broker
+  const source = await findSource(context, request)
+  const { point, topic } = source
+  const family = [topic, ...missingCompanions(image, source)]
+  await checkIntact(context, source, family)
+  const notes: string[] = []
+  // An earlier undelete from the same point has used the next range already.
+  const used = family.map(({ id, partitions }) => topicIncarnation(image, id) - (partitions[0]?.leaderEpoch ?? 0))
+  const gap = Math.max(0, ...used) + UNDELETE_GAP
+  const defaults = changedDefaults(point, clusterProperties(broker), brokerOverrides(image))
+  const maxReplicationFactor = request.maxReplicationFactor < 1 ? Infinity : request.maxReplicationFactor
+  const planned = await planTopics(context.bucket, family, { point, gap, defaults, maxReplicationFactor, notes })
+  const blocker = image.topics.has(topic.id) ? null : tooFewBrokers(image, planned)
+  if (blocker !== null) throw blocker
+  const topics = planned.map((one) => {
+    const created = restoredTopic({ ...one, settings: withoutThrottles(one.settings) }, point.image, gap)
+    const loading = topicSourceRecord(one.topicId, { point: point.key, topic: topic.name })
+    return { ...created, records: [loading, ...created.records] }
+  })
+  return { ...source, topics, notes }
+}
+
+async function findSource(context: RestoreContext, { topic: name, atMs }: RestoreClusterRequest): Promise<Source> {
+  const { bucket } = context
+  const { image } = context.node.broker.context
+  checkPossible(image, name)
+  const present = image.topicByName(name)
+  const begun = present !== null && topicClosure(image, name) === 'undeleting' ? topicSource(image, present.id) : null
+  if (begun !== null && begun.topic !== name && topicClosure(image, begun.topic) === 'undeleting')
+    throw refusal(
+      `Topic ${name} is being undeleted with ${begun.topic}.`,
+      `Run: millrace topic undelete ${begun.topic}`,
+    )
+  // The logs of the coordinators continue only the points of this cluster.
+  const points = (await relatedPoints(bucket)).filter(({ owner }) => owner.token === image.tierOwner)
+  const chosen = atMs < 0 ? null : await readPoint(context, choosePoint(bucket, points, atMs))
+  const isWanted = ({ id }: TopicImage, point: RestorePoint): boolean => {
+    if (begun !== null) return point.key === begun.point
+    if (id === present?.id || topicSource(point.image, id) !== null) return false
+    return chosen === null || id === chosen.image.topicByName(name)?.id
+  }
+  let successor: RestorePoint | null = null
+  for (const listed of points.toReversed()) {
+    const point = await readPoint(context, listed)
+    const topic = point.image.topicByName(name)
+    if (topic !== null && isWanted(topic, point)) {
+      if (present !== null && begun === null) throw nameTaken(name, point)
+      return { point, successor, topic }
+    }
+    successor = point
+  }
+  if (begun !== null)
+    throw refusal(`The restore point from which ${name} was being undeleted has expired.`, 'Delete the topic.')
+  if (present !== null) throw notDeleted(name)
+  throw refusal(
+    `No restore point of this cluster has a topic named ${name}${chosen === null ? '' : ` at ${isoTime(atMs)}`}.`,
+    'Check the name. Points are kept for backup.retention.ms. For a topic that was deleted before the cluster was restored, use "millrace restore --topic".',
+  )
+}
+
+function checkPossible(image: ClusterImage, name: string): void {
+  if (isInternalTopic(name))
+    throw refusal(`${name} is an internal topic, which cannot be undeleted.`, 'Restore the whole cluster instead.')
+  if (!supports(metadataLevel(image), 'undelete'))
+    throw refusal(
+      'Topics can be undeleted only after the upgrade of the cluster is finalized.',
+      `Run "millrace cluster finalize". Or copy the records without their groups: millrace restore --topic ${name}`,
+    )
+}
+
+function notDeleted(name: string): MillraceError {
+  return refusal(
+    `Topic ${name} exists, and no restore point has a deleted topic with that name.`,
+    `To get an earlier state of it, run: millrace restore --topic ${name} --as NAME --at TIME`,
+  )
+}
+
+function nameTaken(name: string, { takenMs }: RestorePoint): MillraceError {
+  const at = `--at ${isoTime(takenMs)}`
+  return refusal(
+    `Topic ${name} was created again after its deletion, perhaps automatically by a producer.`,
+    `To get the old topic back, stop the producers, run "millrace topic delete ${name}", and then "millrace topic undelete ${name} ${at}". To keep the new one, copy the old records beside it: millrace restore --topic ${name} --as ${name}-old ${at}`,
+  )
+}
+
+/** The companions that were deleted too. An attempt that continues an earlier one has the same. */
+function missingCompanions(image: ClusterImage, { point, topic }: Source): TopicImage[] {
+  const isMissing = ({ id, name }: TopicImage): boolean =>
+    topicSource(image, image.topicByName(name)?.id ?? '')?.point === point.key
+      ? image.topics.has(id)
+      : !image.topics.has(topic.id) && image.topicByName(name) === null
+  return companionsOf(topic.name)
+    .flatMap((name) => point.image.topicByName(name) ?? [])
+    .filter((companion) => isMissing(companion) && point.logs.some(({ topicId }) => topicId === companion.id))
+}
+
+async function checkIntact(
+  context: RestoreContext,
+  { point, topic }: Source,
+  family: readonly TopicImage[],
+): Promise<void> {
+  const title = `The last restore point with ${topic.name}, that of ${isoTime(point.takenMs)},`
+  const copy = `copy the records of an earlier point: millrace restore --topic ${topic.name} --at TIME`
+  const logs = point.logs.filter(({ topicId }) => family.some(({ id }) => id === topicId))
+  if (!logs.some(({ topicId }) => topicId === topic.id))
+    throw refusal(`${title} lacks its records, because its backup.enable was off.`, `If it was on before, ${copy}`)
+  const damage = await findDamage(context, { ...point, logs })
+  if (damage.length > 0)
+    throw refusal(
+      [`${title} is damaged:`, ...damage.slice(0, 10)].join('\n  '),
+      `Recover the objects from older versions, or ${copy}`,
+    )
+}

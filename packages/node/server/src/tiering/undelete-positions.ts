@@ -1,0 +1,171 @@
+// Finds the last positions in deleted topics, and the outcomes of their open transactions, in the coordinators' logs.
+// Those logs go on after the restore point. What groups have finished by the deletion must not run again.
+import { getOrInsert, type Uuid, ZERO_UUID } from '@millrace/base'
+import {
+  decodeSnapshotRecord,
+  decodeTransactionRecord,
+  type SharePartitionKey,
+  type ShareState,
+  TransactionStatus,
+} from '@millrace/broker'
+import { decodeGroupRecord, type RestoredOffset } from '@millrace/groups'
+import {
+  baseOffset,
+  isControl,
+  isTransactional,
+  producerId,
+  readControl,
+  readRecords,
+  recordCount,
+} from '@millrace/records'
+import type { TransactionOutcome } from './topic-calls.ts'
+
+/** The IDs of the deleted topics, by name. */
+export type DeletedTopics = ReadonlyMap<string, Uuid>
+
+/** Follows one partition of an internal topic. */
+export interface Replay {
+  add(batch: Uint8Array, when: { readonly isAfterPoint: boolean }): void
+  /** Whether the result depends on a transaction that is still open in a log with this last stable offset. */
+  isPending?(stableEnd: number): boolean
+}
+
+export type GroupOffset = SharePartitionKey & RestoredOffset
+export type QueueState = SharePartitionKey & ShareState
+
+/** A record of `__consumer_offsets`. Of two commits the later record counts, whenever its transaction has ended. */
+interface Commit {
+  readonly logOffset: number
+  readonly value: GroupOffset | null
+}
+
+/** Follows `__consumer_offsets`. Tombstones after the point are those of the deletion, and do not count. */
+export class OffsetReplay implements Replay {
+  private readonly topics: DeletedTopics
+  private readonly commits = new Map<string, Commit>()
+  /** The commits of open transactions, by producer ID. */
+  private readonly pending = new Map<number, Map<string, Commit>>()
+
+  constructor(topics: DeletedTopics) {
+    this.topics = topics
+  }
+
+  get offsets(): GroupOffset[] {
+    return [...this.commits.values()].flatMap(({ value }) => value ?? [])
+  }
+
+  isPending(stableEnd: number): boolean {
+    return [...this.pending.values()].some((own) => [...own.values()].some(({ logOffset }) => logOffset >= stableEnd))
+  }
+
+  add(batch: Uint8Array, { isAfterPoint }: { readonly isAfterPoint: boolean }): void {
+    if (isControl(batch, 0)) return this.endTransaction(batch)
+    for (const { key, value } of readRecords(batch, 0)) {
+      const record = key && decodeGroupRecord(key, value)
+      if (record?.name !== 'offsetCommit') continue
+      const { groupId, topic, partition } = record.key
+      const topicId = this.topics.get(topic)
+      if (topicId === undefined) continue
+      const own = [topicId, ZERO_UUID].includes(record.value?.topicId ?? '') ? record.value : null
+      if (own === null && isAfterPoint) continue
+      const into = isTransactional(batch, 0)
+        ? getOrInsert(this.pending, producerId(batch, 0), () => new Map<string, Commit>())
+        : this.commits
+      into.set(`${topicId}/${partition}/${groupId}`, {
+        logOffset: baseOffset(batch, 0),
+        value: own && {
+          groupId,
+          topicId,
+          partition,
+          offset: own.offset,
+          leaderEpoch: own.leaderEpoch,
+          metadata: own.metadata,
+        },
+      })
+    }
+  }
+
+  private endTransaction(marker: Uint8Array): void {
+    const pending = this.pending.get(producerId(marker, 0)) ?? []
+    this.pending.delete(producerId(marker, 0))
+    if (recordCount(marker, 0) === 0 || readControl(marker, 0).type !== 'commit') return
+    for (const [key, commit] of pending)
+      if (commit.logOffset > (this.commits.get(key)?.logOffset ?? -1)) this.commits.set(key, commit)
+  }
+}
+
+/** Follows `__share_group_state`. */
+export class QueueReplay implements Replay {
+  private readonly topicIds: ReadonlySet<Uuid>
+  private readonly byKey = new Map<string, QueueState>()
+
+  constructor(topics: DeletedTopics) {
+    this.topicIds = new Set(topics.values())
+  }
+
+  get states(): QueueState[] {
+    return [...this.byKey.values()]
+  }
+
+  add(batch: Uint8Array, { isAfterPoint }: { readonly isAfterPoint: boolean }): void {
+    for (const { key, value } of readRecords(batch, 0)) {
+      const record = key && decodeSnapshotRecord(key, value)
+      if (record === null || !this.topicIds.has(record.key.topicId)) continue
+      const { snapshot } = record
+      const name = `${record.key.topicId}/${record.key.partition}/${record.key.groupId}`
+      // A group with members creates an empty state as soon as the topic is back.
+      if (isAfterPoint && this.byKey.has(name) && (snapshot?.snapshotEpoch ?? 0) === 0) continue
+      if (snapshot === null) this.byKey.delete(name)
+      else this.byKey.set(name, { ...record.key, ...snapshot })
+    }
+  }
+}
+
+/** A transaction that included a deleted topic at the point. Compaction can make its outcome unknown. */
+export interface FollowedTransaction extends TransactionOutcome {
+  readonly transactionalId: string
+  readonly startMs: number
+  readonly isUnknown: boolean
+}
+
+const OUTCOMES = new Map<number, TransactionOutcome['outcome']>([
+  [TransactionStatus.Ongoing, 'open'],
+  [TransactionStatus.PrepareCommit, 'commit'],
+  [TransactionStatus.CompleteCommit, 'commit'],
+])
+
+/** Follows `__transaction_state`. */
+export class TransactionReplay implements Replay {
+  private readonly topics: DeletedTopics
+  private readonly byId = new Map<string, FollowedTransaction>()
+
+  constructor(topics: DeletedTopics) {
+    this.topics = topics
+  }
+
+  get transactions(): FollowedTransaction[] {
+    return [...this.byId.values()]
+  }
+
+  add(batch: Uint8Array, { isAfterPoint }: { readonly isAfterPoint: boolean }): void {
+    for (const { key, value } of readRecords(batch, 0)) {
+      const record = key && decodeTransactionRecord(key, value)
+      if (record === null) continue
+      const { transactionalId, state } = record
+      const known = this.byId.get(transactionalId)
+      const next = state && {
+        transactionalId,
+        ...state,
+        outcome: OUTCOMES.get(state.status) ?? 'abort',
+        isUnknown: false,
+      }
+      if (!isAfterPoint) {
+        if (next?.partitions?.some(({ topic }) => this.topics.has(topic)) === true) this.byId.set(transactionalId, next)
+        else this.byId.delete(transactionalId)
+      } else if (known?.outcome === 'open') {
+        const isSame = next?.producerId === known.producerId && next.startMs === known.startMs
+        this.byId.set(transactionalId, isSame ? next : { ...known, outcome: 'abort', isUnknown: true })
+      }
+    }
+  }
+}

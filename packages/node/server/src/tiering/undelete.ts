@@ -1,0 +1,197 @@
+// Brings back a deleted topic with its ID, its companions and the positions of its groups. The topics stay closed until
+// the last step, and each step can be repeated, so any broker can continue an attempt that was interrupted.
+import { ErrorCode, isoTime, MillraceError, scheduleTarget } from '@millrace/base'
+import type { UndeleteReport } from '@millrace/client'
+import { partitionKey, type RestoredTopic, topicIncarnation, topicSource } from '@millrace/metadata'
+import type { RestoreClusterRequest } from '@millrace/protocol'
+import { mirrorSource } from '@millrace/settings'
+import { mapConcurrently, type SavedLog } from '@millrace/tiering'
+import { totalBytes } from './restore-points.ts'
+import { sendStep } from './restore-steps.ts'
+import { runTask } from './restore-tasks.ts'
+import { callBrokers, repeat } from './topic-calls.ts'
+import { type History, readHistory, type UndeleteContext } from './undelete-history.ts'
+import { planUndelete, type UndeletePlan } from './undelete-plan.ts'
+
+/** A position that is further beyond the restored end was never in the log. */
+const MAX_MISSING = 2 ** 30
+
+export async function undeleteTopic(
+  context: UndeleteContext,
+  request: RestoreClusterRequest,
+  onCreated: (pointAt: number) => void,
+): Promise<UndeleteReport> {
+  const { image, controller } = context.node.broker.context
+  const step = { attempt: context.attempt, records: [], topics: [] }
+  // An empty step brings the image up to date, since another broker may just have deleted the topic.
+  await sendStep(controller, { ...step, step: 'topic' })
+  const plan = await planUndelete(context, request)
+  const { point, topic } = plan
+  const lastPoint = image.table('topicDeletion').get(topic.id)?.point ?? null
+  const facts = { isDryRun: request.dryRun, wasClosed: lastPoint !== null && lastPoint <= point.key }
+  const ids = new Map(plan.topics.map(({ name, topicId }) => [name, topicId]))
+  if (request.dryRun) return new Undeletion(context, plan, await readHistory(context, plan, ids)).report(facts)
+  if (!image.topics.has(topic.id)) {
+    context.progress(`creating topic ${topic.name}`)
+    await sendStep(controller, { ...step, step: 'undelete', topics: plan.topics })
+    onCreated(point.takenMs)
+  }
+  if (topicSource(image, topic.id)?.point !== point.key)
+    throw new MillraceError('IO_FAILED', 'Another undelete of the topic has overtaken this one.')
+  const topics = plan.topics.map((one) => ({ ...one, records: [], leaderEpoch: topicIncarnation(image, one.topicId) }))
+  // Only now that the topics exist is it certain that a transaction which is still open will write its markers.
+  const undeletion = new Undeletion(context, plan, await readHistory(context, plan, ids))
+  for (const one of topics) await undeletion.fill(one)
+  await sendStep(controller, { ...step, step: 'open', topics })
+  return undeletion.report(facts)
+}
+
+interface RestoredLog extends SavedLog {
+  /** The furthest position of a group. New records begin there, so that no group skips them or has to go back. */
+  nextOffset: number
+}
+
+class Undeletion {
+  private readonly context: UndeleteContext
+  private readonly plan: UndeletePlan
+  private readonly history: History
+  private readonly logs: ReadonlyMap<string, RestoredLog>
+  private readonly deletedGroups = new Set<string>()
+
+  constructor(context: UndeleteContext, plan: UndeletePlan, { offsets, queues, transactions }: History) {
+    this.context = context
+    this.plan = plan
+    const saved = plan.point.logs.filter((log) => plan.topics.some(({ topicId }) => topicId === log.topicId))
+    this.logs = new Map(saved.map((log) => [partitionKey(log), { ...log, nextOffset: log.endOffset }]))
+    const delivered = queues.map((one) => ({
+      ...one,
+      offset: Math.max(one.startOffset, (one.batches.at(-1)?.lastOffset ?? -1) + 1),
+    }))
+    for (const position of [...offsets, ...delivered]) {
+      const log = this.logs.get(partitionKey(position))
+      if (log !== undefined && position.offset < log.endOffset + MAX_MISSING)
+        log.nextOffset = Math.max(log.nextOffset, position.offset)
+    }
+    this.history = {
+      transactions,
+      queues: queues.filter((state) => this.logs.has(partitionKey(state))),
+      offsets: offsets.flatMap((commit) => {
+        const log = this.logs.get(partitionKey(commit))
+        // With the leader epoch of a lost record, a consumer would find its position truncated.
+        return log === undefined ? [] : [commit.offset > log.endOffset ? { ...commit, leaderEpoch: -1 } : commit]
+      }),
+    }
+  }
+
+  /** The positions come first, because the consumers of a group wait for them with all their topics. */
+  async fill(topic: RestoredTopic): Promise<void> {
+    const { context } = this
+    const { point } = this.plan
+    const { topicId, name } = topic
+    context.progress('restoring the positions of groups')
+    await this.restoreOffsets(topic)
+    await this.restoreQueues(topic)
+    const task = { point: point.key, sourceId: topicId, targetId: topicId, allowMissing: false }
+    await runTask(context, point, { ...task, kind: 'load' })
+    // A mirror topic gets the rest from its source.
+    if (mirrorSource(point.image.configs({ kind: 'topic', name })) === null) await this.completeLogs(topic)
+  }
+
+  report({ isDryRun, wasClosed }: { readonly isDryRun: boolean; readonly wasClosed: boolean }): UndeleteReport {
+    const { point, topic, topics, notes } = this.plan
+    const { offsets, queues, transactions } = this.history
+    const groupsOf = (
+      positions: readonly { groupId: string }[],
+      type: 'consumer' | 'share',
+    ): UndeleteReport['groups'] =>
+      [...new Set(positions.map(({ groupId }) => groupId))]
+        .toSorted()
+        .flatMap((group) => (this.deletedGroups.has(group) ? [] : [{ group, type }]))
+    const unknown = transactions.filter(({ isUnknown }) => isUnknown).map(({ transactionalId }) => transactionalId)
+    const losses = [
+      ...(wasClosed ? [] : lossNotes(this.plan)),
+      ...unknown.map((id) => `The outcome of a transaction of ${id} is no longer known, so its records are aborted.`),
+    ]
+    return {
+      isDryRun,
+      name: topic.name,
+      topicId: topic.id,
+      pointAt: point.takenMs,
+      isComplete: losses.length === 0,
+      bytes: totalBytes([...this.logs.values()]),
+      companions: topics.flatMap(({ name }) => (name === topic.name ? [] : [name])),
+      partitions: this.logsOf(topic.id).map(({ partition, startOffset, endOffset, nextOffset }) => ({
+        partition,
+        startOffset,
+        endOffset,
+        missing: wasClosed ? 0 : nextOffset - endOffset,
+      })),
+      groups: [...groupsOf(offsets, 'consumer'), ...groupsOf(queues, 'share')],
+      notes: [...losses, ...notes],
+    }
+  }
+
+  private logsOf(topicId: string): RestoredLog[] {
+    return [...this.logs.values()]
+      .filter((log) => log.topicId === topicId)
+      .toSorted((a, b) => a.partition - b.partition)
+  }
+
+  private async restoreOffsets({ topicId }: RestoredTopic): Promise<void> {
+    const own = this.history.offsets.filter((commit) => commit.topicId === topicId)
+    await mapConcurrently([...Map.groupBy(own, ({ groupId }) => groupId)], ([groupId, offsets]) =>
+      this.restoreGroup({ groupId, topicId, offsets }),
+    )
+  }
+
+  private async restoreQueues({ topicId, leaderEpoch }: RestoredTopic): Promise<void> {
+    const { shareStates } = this.context.node.broker.context
+    const own = this.history.queues.filter((state) => state.topicId === topicId)
+    const groupIds = [...new Set(own.map(({ groupId }) => groupId))]
+    await mapConcurrently(groupIds, (groupId) => this.restoreGroup({ groupId, topicId, offsets: null }))
+    await mapConcurrently(
+      own.filter(({ groupId }) => !this.deletedGroups.has(groupId)),
+      (state) =>
+        repeat(this.context, `The delivery state of group ${state.groupId} cannot be written.`, async () => {
+          const restored = { ...state, leaderEpoch: leaderEpoch - 1 }
+          const error = await new Promise<ErrorCode>((resolve) => shareStates.restore(state, restored, resolve))
+          return error === ErrorCode.NONE || null
+        }),
+    )
+  }
+
+  private async restoreGroup(positions: Parameters<typeof callBrokers<'restoreGroup'>>[2]): Promise<void> {
+    const { groupId } = positions
+    const problem = `Group ${groupId} has no coordinator, or an open transaction commits its offsets.`
+    const error = await repeat(this.context, problem, async () => {
+      const errors = await callBrokers(this.context, 'restoreGroup', positions)
+      return [ErrorCode.NONE, ErrorCode.GROUP_ID_NOT_FOUND].find((one) => errors.includes(one)) ?? null
+    })
+    if (error !== ErrorCode.NONE) this.deletedGroups.add(groupId)
+  }
+
+  private async completeLogs({ topicId, name, leaderEpoch: incarnation }: RestoredTopic): Promise<void> {
+    const { context } = this
+    const ends = this.logsOf(topicId).map(({ partition, endOffset, nextOffset }) => ({
+      partition,
+      endOffset,
+      nextOffset,
+    }))
+    const completion = { topicId, incarnation, ends, transactions: this.history.transactions }
+    context.progress('ending the transactions that were open')
+    await repeat(context, `Some partitions of ${name} have no leader, or too few in-sync replicas.`, async () => {
+      if (topicSource(context.node.broker.context.image, topicId) === null) return true
+      return new Set((await callBrokers(context, 'complete', completion)).flat()).size === ends.length || null
+    })
+  }
+}
+
+function lossNotes({ point, topic, topics }: UndeletePlan): string[] {
+  const notes = [
+    `${topic.name} was deleted without a last restore point, so records that were written after ${isoTime(point.takenMs)} are missing.`,
+    'Groups continue at their last positions. Records that they had handled without committing or acknowledging them run again.',
+  ]
+  if (topics.some(({ name }) => scheduleTarget(name) !== null))
+    notes.push('Scheduled records that were delivered or cancelled after that time are delivered again.')
+  return notes
+}
