@@ -18,6 +18,12 @@ export const QUICK = {
   'remote.log.roll.ms': '20',
   'backup.retention.ms': '0',
 }
+/** With these settings a cluster takes points only on request, and keeps them for a day. */
+export const RARE_POINTS = {
+  'remote.log.snapshot.interval.ms': '3600000',
+  'backup.interval.ms': '3600000',
+  'backup.retention.ms': '86400000',
+}
 export const AUTHORIZER = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }
 export const until = (isTrue: () => unknown): Promise<unknown> =>
   vi.waitUntil(isTrue, { timeout: 40_000, interval: 20 })
@@ -105,6 +111,15 @@ export function failUploads(cluster: TestCluster, directory: string): { mockRest
         done,
       ),
     )
+}
+
+/** Lets the first node's downloads of packs hang. */
+export function stallPacks(cluster: TestCluster): void {
+  const store = tieringOf(cluster).unguardedStore
+  const get = store.get.bind(store)
+  vi.spyOn(store, 'get').mockImplementation((key, range, done) =>
+    get(key, range, key.endsWith('.pack') ? () => {} : done),
+  )
 }
 
 export async function register({ registry }: TestCluster, subject: string, type: string): Promise<unknown> {

@@ -67,6 +67,18 @@ export function addTopic(program: Command): void {
   withCluster(withConfirmation(topic.command('delete <name>')))
     .description('delete a topic and its records')
     .action(async (name, options) => (await load()).deleteTopic(name, options))
+  addUndelete(topic)
+}
+
+function addUndelete(topic: Command): void {
+  withCluster(topic.command('undelete <name>'))
+    .description(
+      'bring back a deleted topic from the bucket, with its scheduled records and the positions of its groups',
+    )
+    .option('--at <time>', 'if the name was used again: the topic that had it at this time')
+    .option('--dry-run', 'show what would come back and what is missing, without changing anything')
+    .option('--max-replication-factor <count>', 'lower a higher replication factor, for a smaller cluster', unsigned)
+    .action(async (name, options) => (await import('../commands/undelete.ts')).undelete(name, options))
 }
 
 export function addProduce(program: Command): void {

@@ -11,6 +11,7 @@ import { withProgramName } from '../program-name.ts'
 import { changeLine, parseChanges, previewChanges, type SettingOptions } from '../setting-changes.ts'
 import { parseSettings } from '../setting-units.ts'
 import { requireSameTopic, topicDeletionEffects } from '../topic-effects.ts'
+import { deleteWithPoint } from './undelete.ts'
 
 interface CreateOptions extends ClusterOptions {
   readonly partitions?: number
@@ -302,7 +303,7 @@ export async function deleteTopic(name: string, options: ClusterOptions & Confir
       if (!(await confirm(options, { question: `Delete topic ${name}?`, effects }))) return
       await requireSameTopic(admin, topic)
     }
-    await admin.deleteTopic(name)
+    await deleteWithPoint(admin, name)
     if (options.json === true) printJson({ topic: name, deleted: true })
     else print(`Deleted topic ${name}.\n`)
   })

@@ -1,0 +1,233 @@
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { createClient, text } from '@millrace/client'
+import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { connectTo, run } from './command.ts'
+import { AUTHORIZER, RARE_POINTS, Site, stallPacks, tieringOf, until, upload, valuesOf } from './restore-site.ts'
+
+const POLL = { timeout: 40_000, interval: 50 }
+const ORDERS = { topic: 'orders', partition: 0 }
+const topic = (cluster: TestCluster, ...args: string[]) => run(['topic', ...args, ...connectTo(cluster)])
+const imageOf = (cluster: TestCluster, id = 1) => cluster.node(id).broker?.context.image ?? expect.unreachable()
+const backupsOf = (cluster: TestCluster) => cluster.node(1).broker?.backups ?? expect.unreachable()
+const send = (cluster: TestCluster, ...values: string[]) =>
+  cluster.send(
+    'orders',
+    values.map((value) => ({ value })),
+  )
+const start = (options: TestClusterOptions = {}, site = new Site()) =>
+  site.cluster({
+    topics: { orders: { partitions: 1 } },
+    ...options,
+    properties: { ...RARE_POINTS, ...options.properties },
+  })
+
+function impatient(cluster: TestCluster) {
+  const client = createClient({ ...cluster.connection, retryTimeoutMs: 500 })
+  onTestFinished(() => client.close({ timeoutMs: 0 }).catch(() => {}))
+  return client
+}
+
+describe('a topic that "topic delete" has deleted', () => {
+  it('comes back with its ID, both tiers, its schedule and its stopped groups', async () => {
+    const cluster = await new Site().withOrders({ properties: RARE_POINTS })
+    const { admin } = cluster.client
+    const { topicId } = await admin.describeTopic('orders')
+    await admin.groups.alterOffsets('billing', [{ ...ORDERS, offset: 2, metadata: 'note' }])
+    await admin.shareGroups.alterOffsets('payments', [{ ...ORDERS, offset: 1 }])
+    await cluster.client.producer().send({ topic: 'orders', value: 'scheduled', deliverAfter: '10m' })
+    await send(cluster, 'c')
+    expect((await topic(cluster, 'delete', 'orders')).stderr).toContain('millrace topic undelete orders')
+    expect((await topic(cluster, 'undelete', 'orders', '--dry-run')).stdout).toMatch(
+      /would undelete.*No record is missing[^]*__scheduled.orders[^]*group billing[^]*queue payments/,
+    )
+    expect(imageOf(cluster).topics.has(topicId)).toBe(false)
+    expect(await admin.undeleteTopic('orders')).toMatchObject({ topicId, isComplete: true, notes: [] })
+    expect(await admin.groups.offsets('billing')).toMatchObject([{ offset: 2, metadata: 'note' }])
+    await expect.poll(() => admin.shareGroups.offsets('payments'), POLL).toMatchObject([{ offset: 1 }])
+    await upload(cluster, 'orders', ['d'])
+    await cluster.advance('11m')
+    await expect.poll(() => valuesOf(cluster, 'orders'), POLL).toEqual(['a', 'b', 'c', 'd', 'scheduled'])
+    await admin.backUpCluster()
+    expect((await admin.verifyBackup()).damage).toEqual([])
+    expect((await topic(cluster, 'undelete', 'orders')).stderr).toContain('Topic orders exists')
+  })
+
+  it('is read on by running consumers and queues, which handle nothing twice', async () => {
+    const cluster = await start()
+    const { client } = cluster
+    const seen = { classic: [] as unknown[], consumer: [] as unknown[], queue: [] as unknown[] }
+    const options = { topics: ['orders'], from: 'earliest', value: text } as const
+    for (const protocol of ['classic', 'consumer'] as const)
+      void client
+        .consumer({ ...options, group: protocol, protocol })
+        .run(({ value }) => void seen[protocol].push(value))
+    void client.queue({ ...options, group: 'queue' }).run(({ value }) => void seen.queue.push(value))
+    const haveSeen = (all: string[]) =>
+      expect.poll(() => seen, POLL).toEqual({ classic: all, consumer: all, queue: all })
+    await send(cluster, 'a')
+    await haveSeen(['a'])
+    await client.admin.backUpAndDeleteTopic('orders')
+    await until(async () => (await client.admin.groups.offsets('classic')).length === 0)
+    await client.admin.undeleteTopic('orders')
+    await send(cluster, 'b')
+    await haveSeen(['a', 'b'])
+  })
+
+  it('needs only the permission to delete it, whereas an undelete needs that to alter the cluster', async () => {
+    const cluster = await start({
+      properties: { ...AUTHORIZER, 'allow.everyone.if.no.acl.found': 'true' },
+      topics: { orders: {}, other: {} },
+    })
+    const { admin } = cluster.client
+    const allow = (...args: string[]) => run(['acl', 'add', '--user', 'ANONYMOUS', ...args, ...connectTo(cluster)])
+    await allow('--topic', 'orders', '--allow', 'delete')
+    await allow('--topic', 'other', '--allow', 'read')
+    await allow('--cluster', '--allow', 'describe')
+    await expect(admin.backUpAndDeleteTopic('other')).rejects.toThrow('not authorized')
+    expect(await admin.backUpAndDeleteTopic('orders')).toMatchObject({ problem: null })
+    await expect(admin.undeleteTopic('orders')).rejects.toThrow(/authoriz/i)
+  })
+})
+
+describe('a deletion that cannot take its restore point', () => {
+  it.each([
+    ['backup.enable', { 'log.backup.enable': 'false' }],
+    ['finalized', { 'finalize.new.cluster': 'false' }],
+  ])('says so, and a script goes on: %s', async (reason, properties) => {
+    const cluster = await start({ properties })
+    await cluster.client.admin.backUpCluster()
+    expect(await topic(cluster, 'delete', 'orders')).toMatchObject({ code: 0, stderr: expect.stringContaining(reason) })
+    expect(await topic(cluster, 'undelete', 'orders')).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining(reason),
+    })
+  })
+
+  it('deletes nothing in a cluster without a bucket, or one that forbids it', async () => {
+    await using plain = await createTestCluster({ topics: { orders: {} } })
+    for (const cluster of [plain, await start({ properties: { 'delete.topic.enable': 'false' } })]) {
+      expect(await cluster.client.admin.backUpAndDeleteTopic('orders')).toMatchObject({ pointAt: null })
+      await send(cluster, 'a')
+    }
+  })
+
+  it.each(['fails', 'is killed'])('opens the topic again if the broker %s', async (how) => {
+    const cluster = await start({ nodes: 3 })
+    const backups = backupsOf(cluster)
+    const second = Promise.withResolvers<never>()
+    const take = backups.takePoint.bind(backups)
+    const spy = vi.spyOn(backups, 'takePoint').mockImplementationOnce(take).mockReturnValueOnce(second.promise)
+    const deletion = impatient(cluster).admin.backUpAndDeleteTopic('orders').catch(String)
+    await until(() => spy.mock.calls.length === 2)
+    await expect(
+      impatient(cluster)
+        .producer({ deliveryTimeoutMs: 500 })
+        .send({ ...ORDERS, value: 'x' }),
+    ).rejects.toThrow('is being deleted')
+    if (how === 'fails') second.reject(new Error('the bucket is down'))
+    else cluster.kill(1)
+    await deletion
+    await send(cluster, 'a')
+    expect(await valuesOf(cluster, 'orders')).toEqual(['a'])
+  })
+})
+
+describe('a topic that another client has deleted', () => {
+  it('lacks the records after the point, and its groups neither repeat nor skip any', async () => {
+    const cluster = await start()
+    const { admin } = cluster.client
+    await send(cluster, 'a')
+    await admin.backUpCluster()
+    await send(cluster, 'lost', 'lost too')
+    await admin.groups.alterOffsets('billing', [{ ...ORDERS, offset: 3 }])
+    await admin.deleteTopic('orders')
+    await admin.backUpCluster()
+    expect((await topic(cluster, 'undelete', 'orders')).stdout).toMatch(
+      /are missing[^]*run again[^]*0 +0 +1 +2 or more/,
+    )
+    await send(cluster, 'b')
+    expect(await cluster.records('orders')).toMatchObject([{ offset: 0 }, { offset: 3, value: 'b' }])
+    expect(await admin.groups.offsets('billing')).toMatchObject([{ offset: 3 }])
+  })
+
+  it('has the transactions that were open at the point as they have ended, or will end', async () => {
+    const cluster = await start()
+    const { admin } = cluster.client
+    const begin = async (value: string) => {
+      const [sent, end] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+      const done = cluster.client.producer({ transactionalId: value }).transaction(async (tx) => {
+        await tx.send({ ...ORDERS, value })
+        sent.resolve()
+        await end.promise
+        if (value === 'aborted') throw new Error(value)
+      })
+      await sent.promise
+      return () => (end.resolve(), done.catch(String))
+    }
+    const [commit, abort, commitLater] = [await begin('committed'), await begin('aborted'), await begin('open')]
+    await admin.backUpCluster()
+    await admin.deleteTopic('orders')
+    await Promise.all([commit(), abort()])
+    await admin.undeleteTopic('orders')
+    await commitLater()
+    await expect.poll(() => valuesOf(cluster, 'orders'), POLL).toEqual(['committed', 'open'])
+  })
+
+  it('does not use the log of a broker that has missed the deletion, but keeps the new logs over a restart', async () => {
+    const cluster = await start({ nodes: 3 })
+    const { admin } = cluster.client
+    await send(cluster, 'a')
+    await admin.backUpCluster()
+    await send(cluster, 'lost')
+    await cluster.stop(3)
+    await admin.deleteTopic('orders')
+    await admin.undeleteTopic('orders')
+    await cluster.start(3)
+    await cluster.inSync('orders')
+    await send(cluster, 'b')
+    for (const id of [1, 2, 3]) cluster.kill(id)
+    await Promise.all([1, 2, 3].map((id) => cluster.start(id)))
+    expect(await valuesOf(cluster, 'orders')).toEqual(['a', 'b'])
+  })
+
+  it('comes back by the commands of the error if its name was used again', async () => {
+    const cluster = await start()
+    const { admin } = cluster.client
+    await send(cluster, 'old')
+    await admin.backUpCluster()
+    await admin.deleteTopic('orders')
+    await admin.createTopic({ name: 'orders' })
+    await admin.backUpCluster()
+    const { stderr } = await topic(cluster, 'undelete', 'orders')
+    expect(stderr).toContain('was created again')
+    for (const [, command = ''] of stderr.matchAll(/"millrace topic (.*?)"/g))
+      expect(await topic(cluster, ...command.split(' '))).toMatchObject({ code: 0 })
+    expect((await run(['consume', 'orders', '--until-end', ...connectTo(cluster)])).stdout).toContain('old')
+  })
+})
+
+it('an undelete keeps the topic closed until a repeated command has completed it', async () => {
+  const site = new Site()
+  const cluster = await start({}, site)
+  await send(cluster, 'a')
+  await cluster.client.admin.backUpAndDeleteTopic('orders')
+  const packs = site.files('points/data/*/*.pack').map((file) => [file, readFileSync(file)] as const)
+  for (const [file] of packs) rmSync(file)
+  expect((await topic(cluster, 'undelete', 'orders')).stderr).toContain('is damaged')
+  for (const [file, bytes] of packs) writeFileSync(file, bytes)
+
+  stallPacks(cluster)
+  const client = impatient(cluster)
+  const first = client.admin.undeleteTopic('orders').catch(String)
+  await until(() => imageOf(cluster).topicByName('orders'))
+  await expect(client.admin.offsets('orders', 0)).rejects.toThrow('not leader')
+  await expect(client.admin.createTopic({ name: 'orders' })).rejects.toThrow('already exists')
+  await expect(client.producer({ deliveryTimeoutMs: 500 }).send({ ...ORDERS, value: 'x' })).rejects.toThrow('undeleted')
+  cluster.kill(1)
+  await first
+  await cluster.start(1)
+  await until(() => tieringOf(cluster).ownership.state === 'owned')
+  expect(await cluster.client.admin.undeleteTopic('orders')).toMatchObject({ isComplete: true })
+  expect(await valuesOf(cluster, 'orders')).toEqual(['a'])
+})
