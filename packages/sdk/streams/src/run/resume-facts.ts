@@ -1,3 +1,4 @@
+import { MillraceError } from '@millrace/base'
 import type { Client, NewOffset } from '@millrace/client'
 import { type TopicOrigin, topicOrigin } from '@millrace/client/internal'
 import { describe } from '../graph/describe.ts'
@@ -21,6 +22,12 @@ export async function readResumeFacts(client: Client, task: Known): Promise<Resu
   if (others.length > 0) for (const one of await client.admin.describeTopics(others)) ids.set(one.name, one.topicId)
 
   const own = task.committed.filter(({ topic, partition }) => partition === task.partition && inputs.includes(topic))
+  if (own.length < inputs.length)
+    await checkStillMissing(
+      client,
+      task,
+      inputs.filter((input) => own.every(({ topic }) => topic !== input)),
+    )
   const hasOtherId = (commit: NewOffset): boolean =>
     ![undefined, ids.get(commit.topic)].includes(readCommitMetadata(commit).id)
   const isUncertain = fed.length > 0 && (own.length < inputs.length || own.some(wasSetManually) || own.some(hasOtherId))
@@ -30,6 +37,15 @@ export async function readResumeFacts(client: Client, task: Known): Promise<Resu
     for (const topic of ids.keys()) origins.set(topic, await readOrigin(client, topic))
   const unapplied = own.length === 0 ? await findUnapplied(client, task, logs) : null
   return { ...task, lineage, logs, ids, origins, processed, unapplied }
+}
+
+/** An undelete may have brought the offsets of an input back since they were read. It has ended once the log responds. */
+async function checkStillMissing({ admin }: Client, task: Known, inputs: readonly string[]): Promise<void> {
+  const committed = await admin.groups.offsets(task.topology.name)
+  const found = committed.find(({ topic, partition }) => partition === task.partition && inputs.includes(topic))
+  if (found === undefined) return
+  const message = `The group got an offset of topic ${found.topic} while the task started, so it starts again.`
+  throw new MillraceError('REQUEST_REFUSED', message, { retriable: true })
 }
 
 async function readOrigin({ admin }: Client, topic: string): Promise<TopicOrigin | null> {

@@ -178,7 +178,9 @@ function withinLog(facts: ResumeFacts, input: Input, wanted: number, isRecreated
       : `ends at offset ${latest} now: the topic was recreated or has lost records`
   return refuse(
     `The task must resume at offset ${wanted} of topic ${topic} partition ${facts.partition}, which ${problem}.`,
-    "Set onOutOfRange to 'earliest' to resume at the first remaining record, or to 'latest' to resume with new records.",
+    isRecreated
+      ? `To get the old topic back, see "millrace topic undelete ${topic}". If the new one is a copy with the same offsets, set the group to offset ${wanted} of this partition with "millrace group reset-offsets". Only if all its records are new, set onOutOfRange to 'earliest' to process them, or to 'latest' to skip them.`
+      : "Set onOutOfRange to 'earliest' to resume at the first remaining record, or to 'latest' to resume with new records.",
   )
 }
 

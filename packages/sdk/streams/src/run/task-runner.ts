@@ -1,5 +1,5 @@
 import { ErrorCode, exponentialBackoff, isRetriable } from '@millrace/base'
-import { findAuthorizationError, KafkaError, SendAllError, type WorkGroup } from '@millrace/client'
+import { BatchError, findAuthorizationError, KafkaError, SendAllError, type WorkGroup } from '@millrace/client'
 import { type SubTopology, taskId } from '../graph/topology.ts'
 import type { InputWatch } from './input-watch.ts'
 import { AtLeastOnce, ExactlyOnce, type Outputs } from './outputs.ts'
@@ -262,6 +262,9 @@ const TRANSIENT_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.REBALANCE_IN_PROGRESS,
   ErrorCode.GROUP_ID_NOT_FOUND,
   ErrorCode.OFFSET_OUT_OF_RANGE,
+  // The worker has found all topics at its start, so this one was deleted and may be undeleted.
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.UNKNOWN_TOPIC_ID,
 ])
 
 /** The error of the other records of an aborted transaction, for example because one was not acknowledged in time. */
@@ -275,7 +278,7 @@ const AFTER_THE_END: ReadonlySet<number> = new Set([
 
 function isTransient(error: Error & { readonly maybeCommitted?: boolean }): boolean {
   if (isRetriable(error) || error.maybeCommitted === true) return true
-  if (error instanceof SendAllError)
+  if (error instanceof SendAllError || error instanceof BatchError)
     return error.outcomes.every(
       (one) =>
         !(one instanceof Error) || isTransient(one) || (one instanceof KafkaError && AFTER_THE_END.has(one.code)),
