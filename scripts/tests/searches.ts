@@ -107,6 +107,7 @@ function simulations(seed: number): readonly Search[] {
     scenario('busy-disks', ['sim', 'storage'], 60),
     scenario('tiered', ['sim', 'tiering'], 60),
     scenario('restores', ['sim', 'tiering', 'server'], 60),
+    scenario('undeletes', ['sim', 'tiering', 'server'], 60),
     scenario('migration', ['sim', 'migration'], 30),
     scenario('streams', ['sim', 'streams'], 60),
     scenario('schedules', ['sim', 'scheduler', 'server'], 30),

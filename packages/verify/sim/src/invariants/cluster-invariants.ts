@@ -1,7 +1,13 @@
 import { TRANSACTION_STATE_TOPIC, type Uuid, type World } from '@millrace/base'
 import type { TopicIncarnation } from '@millrace/history-checker'
 import type { BrokerInspection, ReplicaInspection } from '@millrace/broker'
-import { type ClusterImage, hasSplitDecisions, minInsyncReplicas, type PartitionImage } from '@millrace/metadata'
+import {
+  type ClusterImage,
+  hasSplitDecisions,
+  minInsyncReplicas,
+  type PartitionImage,
+  topicIncarnation,
+} from '@millrace/metadata'
 import type { NodeView } from '@millrace/server'
 import { DISK_FAILED } from '@millrace/sim-world'
 import { COMPACTED_TOPIC } from '../workload/compacted/compacted-topic.ts'
@@ -251,7 +257,7 @@ export class ClusterInvariants implements Invariants {
   }
 
   private attach(node: number, { incarnation, replicas }: NodeWatch, replica: ReplicaInspection): ReplicaWatch {
-    const model = this.partitions.get(partitionKey(replica.topicId, replica.partition))
+    const model = this.partitions.get(this.modelKey(replica, replica.log.incarnation))
     assertInvariant(
       model !== undefined,
       'ImageIsCommitted',
@@ -328,7 +334,7 @@ export class ClusterInvariants implements Invariants {
 
   private decided(now: PartitionImage, old: PartitionImage | null): void {
     if (this.isCompacted(now.topic)) return
-    const key = partitionKey(now.topicId, now.partition)
+    const key = this.modelKey(now)
     const model = this.partitions.get(key)
     if (model === undefined || old === null) this.partitions.set(key, new PartitionModel(now, this.deps))
     else model.decided(now, old)
@@ -362,14 +368,19 @@ export class ClusterInvariants implements Invariants {
     this.findModel(denial.topic, denial.partition)?.denials.check(denial)
   }
 
+  /** An undeleted topic has its old ID, but new logs. */
+  private modelKey({ topicId, partition }: { topicId: Uuid; partition: number }, incarnation?: number): string {
+    return `${partitionKey(topicId, partition)}/${incarnation ?? topicIncarnation(this.image, topicId)}`
+  }
+
   private findModel(topic: string, partition: number): PartitionModel | null {
     if (this.metadata.reused.has(topic)) return null
     const found = this.metadata.image.topicByName(topic)
-    return found === null ? null : (this.partitions.get(partitionKey(found.id, partition)) ?? null)
+    return found === null ? null : (this.partitions.get(this.modelKey({ topicId: found.id, partition })) ?? null)
   }
 
   needsOperator(topicId: string, partition: number): boolean {
-    const model = this.partitions.get(partitionKey(topicId, partition))
+    const model = this.partitions.get(this.modelKey({ topicId, partition }))
     return model === undefined || model.isEmpty || (this.fsync && model.hasLostAllComplete)
   }
 
@@ -389,8 +400,9 @@ export class ClusterInvariants implements Invariants {
   }
 
   quiet(): void {
-    for (const model of this.partitions.values())
-      if (!this.topics.isDeleted(model.state.topicId)) checkQuiet(model, this.deps.limited(model.state.topic))
+    for (const [key, model] of this.partitions)
+      if (!this.topics.isDeleted(model.state.topicId) && key === this.modelKey(model.state))
+        checkQuiet(model, this.deps.limited(model.state.topic))
   }
 }
 

@@ -171,7 +171,7 @@ export class MetadataChecks {
       for (const { topicId, partition } of change.partitions) this.checkPartition(name, image, topicId, partition)
       for (const topicId of change.deleted)
         assertInvariant(
-          !image.topics.has(topicId),
+          !image.topics.has(topicId) || Boolean(this.partitions.asOf(partitionKey(topicId, 0), index)),
           'ImageIsCommitted',
           () => `${name} still has the deleted topic ${topicId}`,
         )

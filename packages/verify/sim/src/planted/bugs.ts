@@ -20,6 +20,7 @@ import { STORAGE_BUGS } from './storage-bugs.ts'
 import { STREAMS_BUGS } from './streams-bugs.ts'
 import { TIERED_BUGS } from './tiered-bugs.ts'
 import { TRANSACTION_BUGS } from './transaction-bugs.ts'
+import { UNDELETE_BUGS } from './undelete-bugs.ts'
 
 /** The planted bugs by what they break. */
 export const BUG_GROUPS: ReadonlyMap<string, readonly PlantedBug[]> = new Map([
@@ -38,6 +39,7 @@ export const BUG_GROUPS: ReadonlyMap<string, readonly PlantedBug[]> = new Map([
   ['queues', QUEUE_BUGS],
   ['tiered', TIERED_BUGS],
   ['restores', RESTORE_BUGS],
+  ['undeletes', UNDELETE_BUGS],
   ['schedules', SCHEDULE_BUGS],
   ['streams', STREAMS_BUGS],
   ['migration', MIGRATION_BUGS],

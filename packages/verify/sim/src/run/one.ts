@@ -78,6 +78,7 @@ export function describePlan(plan: Plan): string {
     ...(plan.queues?.lasting ? [`lasting ${plan.queues.lasting}`] : []),
     ...(plan.tiered === undefined ? [] : [describeTiered(plan.tiered)]),
     ...(plan.isMoving === true ? [`migration: ${drawMigrationPlan(plan.seed).trap}`] : []),
+    ...(plan.undeletes === undefined ? [] : [`undeletes ${JSON.stringify(plan.undeletes)}`]),
     ...(plan.restores === undefined ? [] : [`restores ${JSON.stringify(plan.restores)}`]),
     ...(plan.schedules === undefined ? [] : [`schedules ${JSON.stringify(plan.schedules)}`, describeClocks(plan)]),
     ...(plan.streams === undefined ? [] : [`streams ${JSON.stringify(plan.streams)}`]),

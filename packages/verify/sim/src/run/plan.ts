@@ -51,6 +51,21 @@ export interface RestoresPlan {
   readonly interruptions: readonly number[]
 }
 
+/** A topic is deleted and undeleted. */
+export interface Accident {
+  readonly topic: string
+  /** Whether the deletion takes a last restore point, as `millrace topic delete` does. */
+  readonly isSafe: boolean
+  readonly absentMs: number
+  /** When a broker is killed. One that is killed before the deletion returns after the undelete. */
+  readonly kill: 'never' | 'before' | 'deletion' | 'undelete'
+}
+
+export interface UndeletesPlan {
+  readonly bucket: BucketFaults
+  readonly accidents: readonly Accident[]
+}
+
 /** The plan of a share group, and the fault that a node has during all its steps. */
 export interface QueuesRunPlan extends QueuesPlan {
   readonly lasting: LastingKind | null
@@ -169,6 +184,8 @@ export interface Plan {
   readonly tiered?: TieredPlan
   /** The loss of the cluster, and its restore from the bucket. Absent in plans without them. */
   readonly restores?: RestoresPlan
+  /** Absent in plans in which no topic is undeleted. */
+  readonly undeletes?: UndeletesPlan
   /** Programs that schedule records. Absent in plans without them. */
   readonly schedules?: SchedulesPlan
   /** A stream processing application. Absent in plans without one. */

@@ -4,7 +4,8 @@ import { BUCKET_URL } from '../workload/restores/site-operator.ts'
 import { drawBucket } from '../workload/tiered/plan.ts'
 import { FAULTLESS_DISK, FAULTLESS_NETWORK } from './faultless.ts'
 import { drawFaultSequence } from './fault-sequence.ts'
-import type { Plan } from './plan.ts'
+import type { Accident, Plan } from './plan.ts'
+import { STEP_TOPICS } from '../workload/restores/ledger.ts'
 
 const S = 1_000_000
 const HORIZON_US = 12 * S
@@ -47,6 +48,31 @@ export function withRestorePoints(plan: Plan): Plan {
     horizonUs: HORIZON_US,
     acts: acts.filter(({ atUs }) => atUs < HORIZON_US),
     lost: [],
+  }
+}
+
+/** Turns a plan into one whose topics are deleted and undeleted under load. */
+export function withUndeletes(plan: Plan): Plan {
+  const { restores: _, ...base } = withRestorePoints(plan)
+  const draw = new Draw(new SeededRandom(`undeletes/${plan.seed}`))
+  const accidents = Array.from({ length: draw.between(2, 3) }, (): Accident => {
+    const topic = draw.pick(['plain', 'plain', 'copies', ...STEP_TOPICS])
+    return {
+      topic,
+      isSafe: topic === 'copies' || draw.chance(55),
+      absentMs: draw.pick([0, 1_500, 5_000]),
+      kill: draw.pick(['never', 'before', 'deletion', 'undelete'] as const),
+    }
+  })
+  const settings = { 'backup.retention.ms': '3600000', 'backup.interval.ms': String(draw.pick([2_500, 60_000])) }
+  // The faults begin when the topics have records.
+  const delayUs = draw.between(2 * S, 14 * S)
+  return {
+    ...base,
+    undeletes: { bucket: drawBucket(draw), accidents },
+    properties: { ...base.properties, ...settings },
+    acts: base.acts.map((action) => ({ ...action, atUs: action.atUs + delayUs })),
+    horizonUs: HORIZON_US + delayUs,
   }
 }
 

@@ -15,6 +15,7 @@ import type { ScenarioName } from './scenarios.ts'
 import { SchedulesRun } from './schedules-run.ts'
 import { Simulation } from './simulation.ts'
 import { tableValues } from './small-limits.ts'
+import { UndeletesRun } from './undeletes-run.ts'
 
 /** Options of a run. */
 export interface RunOptions {
@@ -35,13 +36,19 @@ export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<Run
 }
 
 async function simulationOf(plan: Plan): Promise<Simulation> {
-  const { restores, schedules, streams, keepUp } = plan
-  if ((plan.tiered ?? restores ?? schedules ?? streams) !== undefined) await preloadModules()
+  const { restores, undeletes, schedules, streams, keepUp } = plan
+  if ((plan.tiered ?? restores ?? undeletes ?? schedules ?? streams) !== undefined) await preloadModules()
   if (restores !== undefined)
     return new Simulation(
       plan,
       async () => undefined,
       (_, deps) => new RestoresRun(plan, restores, deps),
+    )
+  if (undeletes !== undefined)
+    return new Simulation(
+      plan,
+      async () => undefined,
+      (_, deps) => new UndeletesRun(plan, undeletes, deps),
     )
   if (schedules !== undefined)
     return new Simulation(

@@ -315,6 +315,7 @@ const SCENARIOS = {
   tiered: none,
   'tier-handovers': none,
   restores: none,
+  undeletes: none,
   clocks: none,
   schedules: none,
   streams: none,

@@ -15,7 +15,7 @@ import type { Plan, TopicPlan } from './plan.ts'
 import { withQueueRaces, withQueues } from './queues-plan.ts'
 import { withConsumers, withMigration, withPrograms } from './real-clients.ts'
 import { withRestores, withSlowBackups } from './restore-plans.ts'
-import { withRestorePoints } from './restore-points-plan.ts'
+import { withRestorePoints, withUndeletes } from './restore-points-plan.ts'
 import type { ScenarioName } from './scenarios.ts'
 import { withSchedules } from './schedules-plan.ts'
 import { withStreams } from './streams-plan.ts'
@@ -58,6 +58,7 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   tiered: withTiers,
   'tier-handovers': withTierHandovers,
   restores: withRestorePoints,
+  undeletes: withUndeletes,
   clocks: withWrongClocks,
   schedules: withSchedules,
   streams: (plan) => withStreams(withoutFaultsAndClients(plan)),

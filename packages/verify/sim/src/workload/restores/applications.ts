@@ -37,8 +37,7 @@ export class Applications {
 
   /** Resolves when the writers have stopped. The groups run until the process is killed. */
   async run(): Promise<void> {
-    void this.supervise(copy)
-    void this.supervise(work)
+    startGroups(this.deps)
     await Promise.all([this.writeSteps(), this.writeTransfers('short'), this.writeTransfers('long')])
   }
 
@@ -91,15 +90,20 @@ export class Applications {
     })
     transfer.outcome = 'committed'
   }
+}
 
-  private async supervise(application: (client: Client) => Promise<void>): Promise<never> {
+/** Runs a transactional consumer and a queue on the topic `plain`, and restarts them until the process is killed. */
+export function startGroups({ process, trace }: Pick<ApplicationDeps, 'process' | 'trace'>): void {
+  const supervise = async (application: (client: Client) => Promise<void>): Promise<never> => {
     for (;;) {
-      const client = this.deps.process.client(TIMEOUTS)
-      await application(client).catch((error: unknown) => this.deps.trace(`restarts after ${String(error)}`))
+      const client = process.client(TIMEOUTS)
+      await application(client).catch((error: unknown) => trace(`restarts after ${String(error)}`))
       await client.close({ timeoutMs: 2_000 }).catch(() => undefined)
-      await this.deps.process.sleep(RETRY_MS)
+      await process.sleep(RETRY_MS)
     }
   }
+  void supervise(copy)
+  void supervise(work)
 }
 
 async function copy(client: Client): Promise<void> {

@@ -32,7 +32,7 @@ export class SiteOperator {
   /** The last failure, for the message of a call that never succeeds. */
   failure = 'no call has failed'
   readonly process: ClientProcess
-  private readonly client: Client
+  readonly client: Client
   private readonly trace: (text: string) => void
 
   constructor(process: ClientProcess, trace: (text: string) => void) {
@@ -114,7 +114,7 @@ export class SiteOperator {
     }
   }
 
-  private async retry<T>(call: () => Promise<T>): Promise<T> {
+  async retry<T>(call: () => Promise<T>): Promise<T> {
     for (;;)
       try {
         return await call()

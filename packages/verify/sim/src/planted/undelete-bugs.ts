@@ -1,0 +1,75 @@
+import { bug, type PlantedBug, rare } from './bug.ts'
+
+const UNDELETE = 'node/server/src/tiering/undelete.ts'
+const POSITIONS = 'node/server/src/tiering/undelete-positions.ts'
+
+/** Restricts the search to the plans with an accident whose description contains this text. */
+const withAccident = (text: string, planted: PlantedBug): PlantedBug => rare(['undeletes', text], planted)
+
+/** Bugs in deletions and undeletes, for the invariants of the scenario `undeletes`. */
+export const UNDELETE_BUGS: readonly PlantedBug[] = [
+  withAccident(
+    '"plain","isSafe":true',
+    bug('a topic accepts records during its last restore point', [
+      'cluster/broker/src/replicas/leader-appends.ts',
+      "replica.settings.closure === 'deleting' && !isControl(batch, 0)",
+      'false',
+    ]),
+  ),
+  withAccident(
+    '"isSafe":false',
+    bug('an undelete ignores the offsets that were committed after the point', [
+      POSITIONS,
+      'own === null && isAfterPoint',
+      'isAfterPoint',
+    ]),
+  ),
+  rare(
+    'undeletes',
+    bug('an undelete starts queues at the beginning', [
+      UNDELETE,
+      'leaderEpoch: leaderEpoch - 1',
+      'leaderEpoch: leaderEpoch - 1, startOffset: 0',
+    ]),
+  ),
+  withAccident(
+    '"plain","isSafe":true',
+    bug('an undelete leaves the schedule out', [
+      'node/server/src/tiering/undelete-plan.ts',
+      '[topic, ...missingCompanions(image, source)]',
+      '[topic]',
+    ]),
+  ),
+  withAccident(
+    '"tiered"',
+    bug('an undelete leaves the remote tier out', [
+      'node/server/src/tiering/restore-point-plan.ts',
+      'Math.max(saved.startOffset, log.startOffset)',
+      'log.tailOffset',
+    ]),
+  ),
+  withAccident(
+    '"plain","isSafe":false',
+    bug('an undelete commits the transactions that were aborted', [
+      POSITIONS,
+      "OUTCOMES.get(state.status) ?? 'abort'",
+      "OUTCOMES.get(state.status) ?? 'commit'",
+    ]),
+  ),
+  withAccident(
+    '"kill":"before"',
+    bug('a broker that has missed a deletion keeps its old log', [
+      'cluster/broker/src/replicas/replica-set.ts',
+      'epoch >= topicIncarnation(image, topicId)',
+      'true',
+    ]),
+  ),
+  withAccident(
+    '"isSafe":false',
+    bug('an undelete calls every restore point complete', [
+      UNDELETE,
+      'lastPoint !== null && lastPoint <= point.key',
+      'true',
+    ]),
+  ),
+]

@@ -1,0 +1,171 @@
+import { Draw, type World } from '@millrace/base'
+import { Violation } from '@millrace/history-checker'
+import { topicClosure } from '@millrace/metadata'
+import { type Incarnation, SimBucket, SimClock } from '@millrace/sim-world'
+import { assertInvariant } from '../invariants/assert-invariant.ts'
+import { Machines } from '../workload/machines.ts'
+import type { ClientProcess } from '../workload/programs/client-process.ts'
+import { startGroups } from '../workload/restores/applications.ts'
+import { SiteOperator } from '../workload/restores/site-operator.ts'
+import { WriteLedger } from '../workload/undeletes/ledger.ts'
+import { MAX_DELAY_MS, Writers } from '../workload/undeletes/writers.ts'
+import { hostOf } from './action.ts'
+import { errorStack } from './exits.ts'
+import type { Accident, Plan, UndeletesPlan } from './plan.ts'
+import type { ScenarioDeps, ScenarioRun } from './scenario-run.ts'
+import type { SimNode } from './sim-node.ts'
+
+const S = 1_000_000
+const LIMIT_US = 300 * S
+
+/** Topics are deleted and undeleted while applications use them, and while nodes, the bucket and the commands fail. */
+export class UndeletesRun implements ScenarioRun {
+  readonly hasOperator = true
+  readonly counts = { acked: 0, valuesRead: 0 }
+  private readonly deps: ScenarioDeps
+  private readonly draw: Draw
+  private readonly ledger = new WriteLedger()
+  private readonly brokers: readonly number[]
+  private readonly bucket: SimBucket
+  private readonly operator: SiteOperator
+  private readonly applications: ClientProcess
+  /** What the operator is doing; null at the end. */
+  private step: string | null = 'creates the topics'
+
+  constructor(plan: Plan, { bucket, accidents }: UndeletesPlan, deps: ScenarioDeps) {
+    const { schedule, random, trace, driver } = deps
+    this.deps = deps
+    this.draw = new Draw(random.fork('undeletes'))
+    this.brokers = plan.nodes.filter(({ broker }) => broker).map(({ id }) => id)
+    this.bucket = new SimBucket({ schedule, random: random.fork('bucket'), pageEntries: 1_000, changing: () => {} })
+    this.bucket.faults = bucket
+    const bootstrap = this.brokers.map((id) => ({ host: hostOf(id), port: 9092 }))
+    const log = (who: string, text: string): void => trace.add(who, text)
+    const machines = new Machines(
+      { env: deps, bootstrap, epochMs: new SimClock({ nowUs: 0 }).wallMs(), trace: log },
+      2_000,
+    )
+    this.applications = machines.process('applications', 'applications')
+    this.operator = new SiteOperator(machines.process('operator', 'operator'), (text) => log('operator', text))
+    this.operator.process
+      .run(() => this.operate(accidents))
+      .catch((error: unknown) =>
+        driver.fail(error instanceof Violation ? error : new Violation('undeletes-end', errorStack(error))),
+      )
+  }
+
+  spawned(_node: SimNode, incarnation: Incarnation, world: World): World {
+    return { ...world, openObjectStore: () => this.bucket.store(incarnation) }
+  }
+
+  async run(): Promise<void> {
+    const { operator } = this
+    this.bucket.heal()
+    const why = (): string | null => this.step && `the operator ${this.step} (${operator.failure})`
+    await this.deps.driver.waitUntil('undeletes-end', why, LIMIT_US)
+    this.applications.kill()
+    operator.process.kill()
+  }
+
+  private async operate(accidents: readonly Accident[]): Promise<void> {
+    const { operator, applications: process, ledger, draw } = this
+    const trace = (text: string): void => this.deps.trace.add('applications', text)
+    const writers = new Writers({ process, ledger, draw, trace })
+    await operator.createTopics()
+    const writing = process.run(() => (startGroups({ process, trace }), writers.run()))
+    await operator.process.sleep(2_000)
+    for (const [number, accident] of accidents.entries()) {
+      await this.deleteAndUndelete(accident, `idle-${number}`)
+      await operator.process.sleep(draw.pick([0, 2_000]))
+    }
+    this.begin('waits for the applications')
+    writers.stop()
+    await writing
+    await operator.process.sleep(MAX_DELAY_MS)
+    await this.check()
+    this.step = null
+  }
+
+  private async deleteAndUndelete(accident: Accident, group: string): Promise<void> {
+    const { operator, ledger } = this
+    const { topic, isSafe, absentMs, kill } = accident
+    const { groups, shareGroups } = operator.client.admin
+    const saved = ledger.acknowledged
+    this.begin(`prepares ${JSON.stringify(accident)}`)
+    await operator.backUp()
+    // Groups without members get positions that are newer than the point.
+    const idle = [
+      [groups, group],
+      [shareGroups, `${group}-queue`],
+    ] as const
+    const { latest: offset } = await operator.retry(() => operator.client.admin.offsets(topic, 0))
+    for (const [calls, name] of idle)
+      await operator.retry(() => calls.alterOffsets(name, [{ topic, partition: 0, offset }]))
+    if (kill === 'before') this.kill(this.draw.pick(this.brokers), { withinUs: 0, forUs: (isSafe ? 20 : 10) * S })
+    await this.delete(accident)
+    await operator.process.sleep(absentMs)
+    await this.undelete(accident)
+    if (!isSafe) ledger.writeOff(topic, saved)
+    this.begin('reads the positions')
+    for (const [calls, name] of idle) {
+      const found = await operator.retry(async () => {
+        const [first] = (await calls.offsets(name)).filter(({ partition }) => partition === 0)
+        if (first === undefined && calls === shareGroups) throw new Error(`${name} has no state`)
+        return first?.offset
+      })
+      assertInvariant(found === offset, 'positions-return', () => `${name} is at ${found} in ${topic}, not ${offset}`)
+    }
+  }
+
+  private async delete({ topic, isSafe, kill }: Accident): Promise<void> {
+    const { operator } = this
+    const { admin } = operator.client
+    this.begin(`deletes ${topic}`)
+    if (kill === 'deletion')
+      this.kill(Math.min(...this.brokers), { withinUs: this.draw.pick([S, 7 * S]), forUs: 3 * S })
+    await operator.retry(async () => {
+      // The command that is repeated would also replace an attempt that has left the topic closed.
+      if (topicClosure(this.deps.invariants.image, topic) !== null) throw new Error(`${topic} is still closed`)
+      if (this.deps.invariants.image.topicByName(topic) === null) return
+      if (!isSafe) return admin.deleteTopic(topic)
+      const { problem } = await admin.backUpAndDeleteTopic(topic)
+      if (problem !== null) throw new Error(problem)
+    })
+  }
+
+  private async undelete({ topic, isSafe, kill }: Accident): Promise<void> {
+    const { operator, draw } = this
+    const { image } = this.deps.invariants
+    this.begin(`undeletes ${topic}`)
+    if (kill === 'undelete') this.kill(draw.pick(this.brokers), { withinUs: draw.pick([S / 2, 2 * S]), forUs: 2 * S })
+    const isOpen = (): boolean => image.topicByName(topic) !== null && topicClosure(image, topic) === null
+    const report = await operator.retry(async () => (isOpen() ? null : operator.client.admin.undeleteTopic(topic)))
+    assertInvariant((report?.isComplete ?? isSafe) === isSafe, 'report-is-true', () => JSON.stringify(report))
+  }
+
+  /** The scheduler may still be behind, so a violation counts only if it lasts. */
+  private async check(): Promise<void> {
+    const { operator, ledger, counts } = this
+    for (let triesLeft = 3; ; triesLeft--) {
+      await operator.awaitGroups()
+      const { rows } = await operator.read()
+      counts.acked = ledger.acknowledged.size
+      counts.valuesRead = rows.length
+      try {
+        return ledger.check(rows)
+      } catch (error) {
+        if (triesLeft === 0) throw error
+        await operator.process.sleep(5_000)
+      }
+    }
+  }
+
+  private kill(id: number, { withinUs, forUs }: { readonly withinUs: number; readonly forUs: number }): void {
+    const { driver, cluster } = this.deps
+    driver.after(this.draw.between(0, withinUs), () => void cluster.kill(id, forUs))
+  }
+
+  private begin(step: string): void {
+    this.deps.trace.add('operator', (this.step = step))
+  }
+}

@@ -1,0 +1,73 @@
+// What the applications of a run with undeletes have written, and the invariants of the topics at its end.
+import { assertInvariant } from '../../invariants/assert-invariant.ts'
+import { COMPACTED_STEPS, type Row } from '../restores/ledger.ts'
+
+/** A record that an application has begun to send. */
+export interface Write {
+  readonly topic: string
+  readonly key: string
+  readonly value: string | null
+  outcome: 'unknown' | 'acknowledged' | 'aborted'
+  /** The records of its transaction, or only this one. */
+  readonly together: readonly Write[]
+  /** Whether its topic was deleted without a last restore point while it was not known to be in a point. */
+  mayBeLost: boolean
+}
+
+export class WriteLedger {
+  readonly writes: Write[] = []
+
+  /** Values are unique, except for tombstones. */
+  begin(topics: readonly string[], { key = 'k', isTombstone = false } = {}): readonly Write[] {
+    const together: Write[] = []
+    for (const topic of topics) {
+      const value = isTombstone ? null : `v${this.writes.length + together.length}`
+      together.push({ topic, key, value, outcome: 'unknown', together, mayBeLost: false })
+    }
+    this.writes.push(...together)
+    return together
+  }
+
+  get acknowledged(): ReadonlySet<Write> {
+    return new Set(this.writes.filter(({ outcome }) => outcome === 'acknowledged'))
+  }
+
+  /** Accepts the loss of all records of a topic so far, except the saved ones. */
+  writeOff(topic: string, saved: ReadonlySet<Write>): void {
+    for (const write of this.writes) write.mayBeLost ||= write.topic === topic && !saved.has(write)
+  }
+
+  check(rows: readonly Row[]): void {
+    const found = Map.groupBy(rows, ({ topic, value }) => `${topic} ${value}`)
+    const count = ({ topic, value }: Pick<Row, 'topic' | 'value'>): number =>
+      found.get(`${topic} ${value}`)?.length ?? 0
+    for (const write of this.writes.filter(({ topic }) => topic !== COMPACTED_STEPS)) {
+      const { topic, value, outcome, together, mayBeLost } = write
+      const text = (): string => `${topic} has ${value} ${count(write)} times, whose outcome is ${outcome}`
+      const isDue = outcome === 'acknowledged' || together.some((other) => count(other) > 0)
+      assertInvariant(count(write) > 0 || !isDue || mayBeLost, 'undelete-is-complete', text)
+      assertInvariant(count(write) <= (outcome === 'aborted' ? 0 : 1), 'undelete-adds-nothing', text)
+    }
+    for (const { value } of rows.filter(({ topic }) => topic === 'plain' || topic === 'copies')) {
+      const [copies, jobs] = ['copies', 'handled'].map((topic) => count({ topic, value }))
+      const isHandled = jobs !== 0 || count({ topic: 'plain', value }) === 0
+      // A record that was lost can come again, from its producer or its schedule.
+      const mayRepeat = this.writes.some((write) => write.value === value && write.mayBeLost)
+      const isCopied = copies === 1 || (copies !== 0 && mayRepeat)
+      assertInvariant(isCopied && isHandled, 'groups-continue', () => `${value} has ${copies} copies and ${jobs} jobs`)
+    }
+    this.checkTable(rows.filter(({ topic }) => topic === COMPACTED_STEPS))
+  }
+
+  /** A key has its last safe value, a later one, or one whose request may have arrived late. */
+  private checkTable(rows: readonly Row[]): void {
+    const table = this.writes.filter(({ topic }) => topic === COMPACTED_STEPS)
+    for (const [key, writes] of Map.groupBy(table, (write) => write.key)) {
+      const safe = writes.findLastIndex(({ outcome, mayBeLost }) => outcome === 'acknowledged' && !mayBeLost)
+      const allowed = writes.filter(({ outcome }, at) => at >= safe || outcome === 'unknown').map(({ value }) => value)
+      const value = rows.findLast((row) => row.key === key)?.value ?? null
+      const text = (): string => `the key ${key} has ${value}, not one of ${allowed.join()}`
+      assertInvariant(safe < 0 || allowed.includes(value), 'undelete-is-complete', text)
+    }
+  }
+}
