@@ -285,17 +285,6 @@ export function* deleteTopics(
   })
 }
 
-/** The records that delete one topic as a request of a client would. Throws `Rejected` if that request would fail. */
-export function deletionRecords(context: MachineContext, topicId: Uuid): readonly MetadataRecord[] {
-  const steps = deleteTopics(context, { kind: 'deleteTopics', topics: [{ name: null, topicId }] })
-  let step = steps.next()
-  // A decision is split only between topics, so the last part has all records.
-  while (step.done !== true) step = steps.next()
-  const [{ error, message }] = step.value.response as readonly [Outcome & TopicToDelete]
-  if (error !== ErrorCode.NONE) throw new Rejected(error, message ?? '')
-  return step.value.records
-}
-
 /** What is wrong with how the request names a topic; null if it specifies either the name or the id. */
 function namingProblem({ name, topicId }: TopicToDelete): string | null {
   if (name === null)

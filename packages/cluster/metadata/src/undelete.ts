@@ -5,7 +5,7 @@
 //   delete    deletes the topic, if it has been closed since this attempt closed it.
 //   undelete  creates a topic and its companions with their old IDs, closed.
 //   open      opens them together.
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, deletedWith } from '@millrace/base'
 import type { MachineContext } from './context.ts'
 import { metadataLevel, supports } from './levels.ts'
 import { Rejected } from './outcome.ts'
@@ -17,22 +17,26 @@ import {
   topicSource,
   topicSourceRecord,
 } from './restore-state.ts'
-import { deletionRecords } from './topics.ts'
+import { deletionOutcome, removalRecords } from './topics.ts'
 
 /** Decides `close`, `reopen` or `delete`. The first record of the step is the topic's row of `topicDeletion`. */
 export function deletionStep(
   context: MachineContext,
   { step, attempt, records }: RestoreStep,
 ): readonly MetadataRecord[] {
+  const { state } = context
   checkFinalized(context)
   const topicId = records[0]?.name === 'topicDeletion' ? records[0].value.key : ''
-  const row = context.state.table('topicDeletion').get(topicId)
+  const row = state.table('topicDeletion').get(topicId)
   if (row?.attempt === attempt && row.point !== null) return []
   if (step === 'reopen') return row?.attempt === attempt ? records : []
-  const removal = deletionRecords(context, topicId)
+  const topic = state.topics.get(topicId) ?? null
+  const { error, message } = deletionOutcome(context, { name: null, topicId }, topic)
+  if (topic === null || error !== ErrorCode.NONE) throw new Rejected(error, message ?? '')
   if (step === 'close') return records
   if (row?.attempt !== attempt) throw refused('the topic was reopened before its restore point was complete')
-  return [...records, ...removal]
+  const deleted = [topic, ...deletedWith(topic.name).flatMap((name) => state.topicByName(name) ?? [])]
+  return [...records, ...deleted.flatMap((one) => removalRecords(state, one))]
 }
 
 /** The records that accompany the creation of undeleted topics. */
