@@ -61,6 +61,12 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
     return this.before instanceof OldValue ? this.before.timestamp : this.timestamp
   }
 
+  /** Whether the downstream steps may have a value for the key. */
+  get hadValue(): boolean {
+    return (this.before instanceof OldValue ? this.before.wasEmitted?.() : undefined) ?? this.old !== null
+  }
+
+  /** The old value as today's functions compute it. A step that must retract it exactly keeps `EmittedRows`. */
   get old(): V | null {
     return this.before instanceof OldValue ? this.before.compute() : this.before
   }
@@ -105,8 +111,11 @@ export function refusePromise(value: unknown, what: string): void {
 export class OldValue<V> {
   readonly compute: () => V | null
   readonly timestamp: number
+  /** Returns whether there was an old value. Without it, that follows from `compute`. */
+  readonly wasEmitted: (() => boolean) | undefined
 
-  constructor(compute: () => V | null, timestamp: number) {
+  constructor(compute: () => V | null, timestamp: number, wasEmitted?: () => boolean) {
+    this.wasEmitted = wasEmitted
     this.compute = compute
     this.timestamp = timestamp
   }

@@ -22,6 +22,28 @@ export interface Aggregate<V, R, S = unknown> {
 /** An aggregate that tables can use. */
 export type Reversible<V, R, S = unknown> = Aggregate<V, R, S> & Required<Pick<Aggregate<V, R, S>, 'remove'>>
 
+/** A built-in aggregate, split into the function that extracts a term from a value, and the aggregate of such terms. */
+interface Split {
+  readonly of: (value: unknown) => unknown
+  readonly terms: Reversible<unknown, unknown>
+  readonly add: unknown
+}
+
+/** The key is the function `remove`, which a copy of the aggregate shares. */
+const SPLITS = new WeakMap<object, Split>()
+
+function overTerms<V, T, R, S>(of: (value: V) => T, terms: Reversible<T, R, S>): Reversible<V, R, S> {
+  const add = (state: S, value: V): S => terms.add(state, of(value))
+  const remove = (state: S, value: V): S => terms.remove(state, of(value))
+  SPLITS.set(remove, { of, terms, add } as Split)
+  return { ...terms, add, remove }
+}
+
+function splitOf({ add, remove }: { readonly add: object; readonly remove?: object }): Split | undefined {
+  const split = remove && SPLITS.get(remove)
+  return split?.add === add ? split : undefined
+}
+
 /** The number of values. */
 export function count<V>(): Reversible<V, number, number> {
   return { kind: 'count', start: () => 0, add: (n) => n + 1, remove: (n) => n - 1, merge: (a, b) => a + b }
@@ -29,31 +51,29 @@ export function count<V>(): Reversible<V, number, number> {
 
 /** The sum of the numbers that `of` extracts. Like `avg`, `min` and `max`, it ignores null and undefined, as in SQL. */
 export function sum<V>(of: (value: V) => number | null | undefined): Reversible<V, number, number> {
-  return {
+  return overTerms((value: V) => checkValue('sum', of(value)) ?? 0, {
     kind: 'sum',
     start: () => 0,
-    add: (total, value) => total + (checkValue('sum', of(value)) ?? 0),
-    remove: (total, value) => total - (checkValue('sum', of(value)) ?? 0),
+    add: (total, term) => total + term,
+    remove: (total, term) => total - term,
     merge: (a, b) => a + b,
-  }
+  })
 }
 
 type Mean = { readonly sum: number; readonly n: number }
 
 /** The mean; null without values. */
 export function avg<V>(of: (value: V) => number | null | undefined): Reversible<V, number | null, Mean> {
-  const change = ({ sum, n }: Mean, value: V, by: 1 | -1): Mean => {
-    const found = checkValue('avg', of(value))
-    return found === null ? { sum, n } : { sum: sum + by * found, n: n + by }
-  }
-  return {
+  const change = ({ sum, n }: Mean, term: number | null, by: 1 | -1): Mean =>
+    term === null ? { sum, n } : { sum: sum + by * term, n: n + by }
+  return overTerms((value: V) => checkValue('avg', of(value)), {
     kind: 'avg',
     start: () => ({ sum: 0, n: 0 }),
-    add: (state, value) => change(state, value, 1),
-    remove: (state, value) => change(state, value, -1),
+    add: (state, term) => change(state, term, 1),
+    remove: (state, term) => change(state, term, -1),
     merge: (a, b) => ({ sum: a.sum + b.sum, n: a.n + b.n }),
     result: ({ sum, n }) => (n === 0 ? null : sum / n),
-  }
+  })
 }
 
 /** The smallest number, or the first string in sort order. */
@@ -100,17 +120,17 @@ function checkValue<T>(aggregate: string, value: T | null | undefined, other = '
 export function collect<V>(): Reversible<V, V[], V[]>
 export function collect<V, T>(of: (value: V) => T): Reversible<V, T[], T[]>
 export function collect<V, T>(of: (value: V) => T = (value) => value as unknown as T): Reversible<V, T[], T[]> {
-  return {
+  return overTerms<V, T, T[], T[]>(of, {
     kind: 'collect',
     start: () => [],
-    add: (list, value) => [...list, of(value)],
-    remove(list, value) {
-      const text = JSON.stringify(of(value))
+    add: (list, term) => [...list, term],
+    remove(list, term) {
+      const text = JSON.stringify(term)
       const at = list.findIndex((item) => JSON.stringify(item) === text)
       return at < 0 ? list : list.toSpliced(at, 1)
     },
     merge: (a, b) => [...a, ...b],
-  }
+  })
 }
 
 /** Defines a custom aggregate, with the types inferred from its functions. */
@@ -128,6 +148,12 @@ export type AnyAggregates = Readonly<Record<string, Aggregate<unknown, unknown>>
 /** The states of named aggregates, as they are stored. */
 export type States = Readonly<Record<string, unknown>>
 
+/**
+ * What the functions of `sum`, `avg` and `collect` have returned for one value, by the name of the aggregate. A table
+ * subtracts the terms that it has added, even if those functions have changed.
+ */
+export type Terms = Readonly<Record<string, unknown>>
+
 /** Named aggregates, combined into one. */
 export interface CombinedAggregate<V> {
   readonly names: readonly string[]
@@ -136,8 +162,10 @@ export interface CombinedAggregate<V> {
   /** Whether the step subtracts values. */
   readonly removes: boolean
   start(): States
-  add(states: States | undefined, value: V): States
-  remove(states: States, value: V): States
+  /** This is null if no aggregate has terms. */
+  readonly terms: ((value: V) => Terms) | null
+  add(states: States | undefined, value: V, terms?: Terms): States
+  remove(states: States, value: V, terms?: Terms): States
   merge(a: States, b: States): States
   result(states: States): Readonly<Record<string, unknown>>
 }
@@ -155,21 +183,49 @@ export function combine<V>(
         throw new MillraceError('CONFIG_INVALID', `step ${step}: the aggregate ${name} has no function ${need}`, {
           fix: `Add ${need} to it, or use one that has it, such as count() or sum().`,
         })
-  const each = (next: (aggregate: Aggregate<V, unknown>, name: string) => unknown): States => {
+  const parts = entries.map(([name, aggregate]): Part<V> => ({ name, aggregate, split: splitOf(aggregate) }))
+  const each = (next: (part: Part<V>) => unknown): States => {
     const states: Record<string, unknown> = {}
-    for (const [name, aggregate] of entries) states[name] = next(aggregate, name)
+    for (const part of parts) states[part.name] = next(part)
     return states
   }
   return {
     names: Object.keys(aggregates),
     kinds: entries.map(([, { kind = 'own' }]) => kind),
     removes: needs.includes('remove'),
-    start: () => each((aggregate) => aggregate.start()),
-    add: (states, value) =>
-      each((aggregate, name) => aggregate.add(states === undefined ? aggregate.start() : states[name], value)),
-    remove: (states, value) => each((aggregate, name) => aggregate.remove?.(states[name], value)),
-    merge: (a, b) => each((aggregate, name) => aggregate.merge?.(a[name], b[name])),
+    start: () => each(({ aggregate }) => aggregate.start()),
+    terms: parts.some(({ split }) => split !== undefined) ? (value) => each(({ split }) => split?.of(value)) : null,
+    add: (states, value, terms) =>
+      each(({ name, aggregate, split }) => {
+        const state = states === undefined ? aggregate.start() : states[name]
+        if (split === undefined || terms?.[name] === undefined) return aggregate.add(state, value)
+        return split.terms.add(state, withTypes(terms[name], split, value))
+      }),
+    remove: (states, value, terms) =>
+      each(({ name, aggregate, split }) =>
+        split === undefined || terms?.[name] === undefined
+          ? aggregate.remove?.(states[name], value)
+          : split.terms.remove(states[name], terms[name]),
+      ),
+    merge: (a, b) => each(({ name, aggregate }) => aggregate.merge?.(a[name], b[name])),
     result: (states) =>
-      each((aggregate, name) => (aggregate.result === undefined ? states[name] : aggregate.result(states[name]))),
+      each(({ name, aggregate }) => (aggregate.result === undefined ? states[name] : aggregate.result(states[name]))),
+  }
+}
+
+interface Part<V> {
+  readonly name: string
+  readonly aggregate: Aggregate<V, unknown>
+  readonly split: Split | undefined
+}
+
+/** A term travels as JSON. It gets its dates and bytes back if today's function returns the same for the value. */
+function withTypes(term: unknown, { of }: Split, value: unknown): unknown {
+  if (typeof term === 'number') return term
+  try {
+    const own = of(value)
+    return JSON.stringify(own) === JSON.stringify(term) ? own : term
+  } catch {
+    return term
   }
 }

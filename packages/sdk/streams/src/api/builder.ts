@@ -62,15 +62,25 @@ export class Builder {
         fix: 'Give each step its own name: its topics and state stores are named after it.',
       })
     this.names.add(node.name)
-    for (const { name } of storesOf(node)) {
-      // Stores are named after their step, so a name can collide with that of another step's store.
-      const problem = `step ${node.name} needs the state store ${name}, which belongs to another step`
-      if (this.stores.has(name))
-        throw new MillraceError('CONFIG_INVALID', problem, { fix: 'Rename one of the two steps.' })
-      this.stores.add(name)
-    }
+    for (const store of storesOf(node)) this.reserve(node.name, store)
     this.nodes.push(node)
     return { node: node.name }
+  }
+
+  /** Gives a step another store, for a step that is declared downstream of it. */
+  addStore({ node: name }: Input, store: StoreSpec): void {
+    this.reserve(name, store)
+    const at = this.nodes.findIndex((node) => node.name === name)
+    const step = this.nodes[at] as StepNode
+    this.nodes[at] = { ...step, stores: [...step.stores, store] }
+  }
+
+  /** Stores are named after their step, so a name can collide with that of another step's store. */
+  private reserve(step: string, { name }: StoreSpec): void {
+    const problem = `step ${step} needs the state store ${name}, which belongs to another step`
+    if (this.stores.has(name))
+      throw new MillraceError('CONFIG_INVALID', problem, { fix: 'Rename one of the two steps.' })
+    this.stores.add(name)
   }
 
   step(step: StepDescription): Input {

@@ -1,6 +1,7 @@
 import { type Format, json } from '@millrace/client'
 import { repartitionTopic } from '../graph/topology.ts'
-import { respond, asText, resolve, subscribe, withoutKey, withoutValue } from '../steps/foreign-key.ts'
+import { emittedStore } from '../steps/emitted-rows.ts'
+import { type Side, respond, asText, resolve, subscribe, withoutKey, withoutValue } from '../steps/foreign-key.ts'
 import { type Subscriber, subscriberStore } from '../steps/subscribers.ts'
 import { readStore } from '../steps/tables.ts'
 import { forState } from '../task/state-format.ts'
@@ -18,28 +19,33 @@ export function joinForeignKey(
 ): AnyTable {
   const messages = { value: json(), isRekeyed: true, hasKeyFormat: true }
   const context = { topic: repartitionTopic(builder.name, `${name}-answers`) }
-  const leftKeys = asText(left.key, { ...context, part: 'key' })
-  const rightKeys = asText(right.key, { ...context, part: 'key' })
-  const rightValues = asText(right.value, { ...context, part: 'value' })
+  const side = (table: AnyTable, which: string): Side => ({
+    table,
+    keys: asText(table.key, { ...context, part: 'key' }),
+    values: asText(table.value, { ...context, part: 'value' }),
+    emitted: `${name}-emitted-${which}`,
+  })
+  const join = { name, keyOf, kind, merge, left: side(left, 'left'), right: side(right, 'right') }
 
   const subscribing = builder.step({
     type: 'subscribe',
     inputs: [left.input],
-    create: subscribe(keyOf, leftKeys, rightKeys),
+    stores: [emittedStore(join.left.emitted, left.key, name)],
+    create: subscribe(join),
   })
   const subscriptions = builder.repartition(
     { ...messages, input: subscribing, key: right.key, keyTopic: right.keyTopic },
     `${name}-subscriptions`,
-    { fallback: withoutKey(rightKeys) },
+    { fallback: withoutKey(join.right.keys) },
   )
   const subscribers = subscriberStore(`${name}-subscribers`)
   const answering = builder.step({
     type: 'answer',
     name: `${name}-answer`,
     inputs: [subscriptions.input, right.input],
-    stores: [subscribers],
+    stores: [subscribers, emittedStore(join.right.emitted, right.key, name)],
     reads: right.reads,
-    create: respond(subscribers.name, { table: right.read, keys: rightKeys, values: rightValues }),
+    create: respond(subscribers.name, join.right),
   })
   const answers = builder.repartition({ ...messages, input: answering, key: forState(left.key) }, `${name}-answers`, {
     key: subscriberKey,
@@ -54,7 +60,7 @@ export function joinForeignKey(
     stores,
     reads: left.reads,
     settings: { kind, by: 'foreign key' },
-    create: resolve(name, { table: left.read, keyOf, keys: rightKeys, values: rightValues, kind, merge }),
+    create: resolve(join),
   })
   return { ...left, input, value: json(), read: readStore(name), reads: [name] }
 }

@@ -146,7 +146,16 @@ export function joinTables(
   const pair = { left: left.read, right: right.read, kind, merge }
   const reads = [...new Set([...left.reads, ...right.reads])]
   const inputs = [left.input, right.input]
-  const input = builder.step({ type: 'join', name, inputs, reads, settings: { kind }, create: tableJoin(pair) })
+  const store: StoreSpec = {
+    name: `${name}-emitted-keys`,
+    keys: plainKeys(left.key),
+    value: json(),
+    role: 'internal',
+    isAdded: true,
+    writeOrder: 'around',
+  }
+  const create = tableJoin(pair, store.name)
+  const input = builder.step({ type: 'join', name, inputs, stores: [store], reads, settings: { kind }, create })
   return { ...left, input, value: json(), read: readJoined(pair), reads }
 }
 

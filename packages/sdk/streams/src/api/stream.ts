@@ -6,8 +6,8 @@ import type { StepNode } from '../graph/node.ts'
 import type { StreamRecord, RecordFunction } from '../row.ts'
 import type { Emit } from '../steps/fixed-windows.ts'
 import type { JoinKind } from '../steps/stream-join.ts'
-import { branch, filter, flatMap, keyBy, map, merge, peek, isTrue } from '../steps/stateless.ts'
-import { changes, mapTable, readMapped, rekeyTable } from '../steps/tables.ts'
+import { branch, filter, flatMap, keyBy, map, merge, peek } from '../steps/stateless.ts'
+import { changes, mapTable, readMapped, type TableFunction } from '../steps/tables.ts'
 import { type Aggregates, type AnyAggregates, combine, type ReversibleAggregates } from './aggregates.ts'
 import { type AsyncOptions, type PredictOptions, mapAsync, predict } from './async.ts'
 import { type Builder, type Origin, type TableOrigin, withSameKeys, type KeyOption } from './builder.ts'
@@ -31,7 +31,16 @@ import {
   TABLE_JOIN,
 } from './joins.ts'
 import { type AnyProcessOptions, type ProcessOptions, processStep } from './process.ts'
-import { aggregatedTable, STATE, type StateOptions, storedTable, writeTo } from './table-steps.ts'
+import {
+  type AggregateGroups,
+  aggregatedTable,
+  filteredTable,
+  groupedTable,
+  STATE,
+  type StateOptions,
+  storedTable,
+  writeTo,
+} from './table-steps.ts'
 import {
   type WindowOptions,
   WINDOW,
@@ -296,12 +305,14 @@ export class Table<K, V> {
 
   /** Transforms the value of each key. A deleted key stays deleted. */
   map<R>(change: RecordFunction<K, V, R>): Table<K, R> {
-    return this.changed('map', change, json<R>())
+    const { builder, origin } = this
+    const input = builder.step({ type: 'map', inputs: [origin.input], create: mapTable(change as TableFunction) })
+    return new Table(builder, { ...origin, input, value: json<R>(), read: readMapped(origin.read, change) })
   }
 
   /** A value for which `keep` returns false is treated as deleted. */
   filter(keep: RecordFunction<K, V, boolean>): Table<K, V> {
-    return this.changed('filter', (value, record) => (isTrue(keep(value, record)) ? value : null), this.origin.value)
+    return new Table(this.builder, filteredTable(this.builder, this.origin, keep))
   }
 
   /**
@@ -311,7 +322,7 @@ export class Table<K, V> {
   groupBy<R>(selectKey: RecordFunction<K, V, R>, options: KeyOption<R>): GroupedTable<R, V>
   groupBy<R>(selectKey: RecordFunction<K, V, R>, options?: KeyOption<R>): GroupedTable<R, V> {
     checkOptions('table.groupBy', KEY, options ?? {})
-    return new GroupedTable(this.builder, this.builder.rekey('groupBy', this.origin, rekeyTable(selectKey), options))
+    return new GroupedTable(this.builder, groupedTable(this.builder, this.origin, { selectKey, options }))
   }
 
   /** Joins the values of two tables with the same key. A change on either side updates the result. */
@@ -356,28 +367,23 @@ export class Table<K, V> {
     const { key = this.origin.key } = options
     writeTo(this.builder, { ...this.origin, key, value }, topic)
   }
-
-  private changed<R>(type: string, change: RecordFunction<K, V, R | null>, value: Format<R>): Table<K, R> {
-    const input = this.builder.step({ type, inputs: [this.origin.input], create: mapTable(change) })
-    return new Table(this.builder, { ...this.origin, input, value, read: readMapped(this.origin.read, change) })
-  }
 }
 
 /** The values of a table, grouped by a new key. */
 export class GroupedTable<K, V> {
   private readonly builder: Builder
-  private readonly origin: Origin<K, V>
+  private readonly addAggregate: AggregateGroups<K>
 
   /** @internal */
-  constructor(builder: Builder, origin: Origin<K, V>) {
+  constructor(builder: Builder, addAggregate: AggregateGroups<K>) {
     this.builder = builder
-    this.origin = origin
+    this.addAggregate = addAggregate
   }
 
   /** Aggregates the current values of each group. A group that has lost all of its values remains, with a count of 0. */
   aggregate<R>(name: string, aggregates: ReversibleAggregates<V, R>): Table<K, R> {
     const combined = combine(name, aggregates as AnyAggregates, ['remove'])
-    return new Table(this.builder, aggregatedTable<K, R>(this.builder, this.origin, { name, combined }))
+    return new Table(this.builder, this.addAggregate<R>(name, combined))
   }
 }
 

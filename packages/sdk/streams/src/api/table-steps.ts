@@ -1,15 +1,21 @@
 import { type argument, MillraceError } from '@millrace/base'
-import { json } from '@millrace/client'
+import { json, text } from '@millrace/client'
 import { any, optionNames } from '../arguments.ts'
 import { type Duration, positiveMs } from '../duration.ts'
+import { repartitionTopic } from '../graph/topology.ts'
+import type { RecordFunction } from '../row.ts'
 import { AggregateOperator } from '../steps/aggregate.ts'
+import { digest, emittedStore } from '../steps/emitted-rows.ts'
 import { type Expiry, expiryStores } from '../steps/expiry.ts'
+import { type GroupBy, groupBy, type Grouping } from '../steps/group-by.ts'
+import { isTrue } from '../steps/stateless.ts'
+import { type TableFilter, TableFilterOperator } from '../steps/table-filter.ts'
 import { readMapped, readStore, storeTable } from '../steps/tables.ts'
 import { plainKeys } from '../task/keys.ts'
 import { forState } from '../task/state-format.ts'
 import type { StoreSpec } from '../task/store.ts'
 import type { CombinedAggregate, States } from './aggregates.ts'
-import type { Builder, Origin, TableOrigin } from './builder.ts'
+import type { Builder, KeyOption, Origin, TableOrigin } from './builder.ts'
 
 /** The options of a table with its own state store. */
 export interface StateOptions {
@@ -77,6 +83,44 @@ export function aggregatedTable<K, R>(
   })
   const read = readMapped(readStore<K, States>(name, expiry), (states) => result(states))
   return { ...source, key, value: json<R>(), input, read, reads: [name] }
+}
+
+export function filteredTable<K, V>(
+  builder: Builder,
+  table: TableOrigin<K, V>,
+  keep: RecordFunction<K, V, boolean>,
+): TableOrigin<K, V> {
+  const select: RecordFunction<K, V, V | null> = (value, record) => (isTrue(keep(value, record)) ? value : null)
+  const [base = ''] = table.reads
+  const store = builder.uniqueName(`${base}-left-out`).replace(' ', '-')
+  const filter = { table, store, select, id: digest(String(keep)) } as TableFilter
+  const input = builder.step({
+    type: 'filter',
+    inputs: [table.input],
+    stores: [emittedStore(store, table.key, base)],
+    create: (context) => new TableFilterOperator(context, filter).receive,
+  })
+  return { ...table, input, read: readMapped(table.read, select) }
+}
+
+/** Adds an aggregate to a grouped table. */
+export type AggregateGroups<K> = <R>(name: string, combined: CombinedAggregate<unknown>) => TableOrigin<K, R>
+
+export function groupedTable<K, V, G>(
+  builder: Builder,
+  table: TableOrigin<K, V>,
+  { selectKey, options }: { readonly selectKey: RecordFunction<K, V, G>; readonly options: KeyOption<G> | undefined },
+): AggregateGroups<G> {
+  const groupings: Grouping[] = []
+  const step = { table, selectKey, key: options?.key ?? text, value: table.value, groupings } as GroupBy
+  const origin = builder.rekey('groupBy', table, groupBy(step), options)
+  return <R>(name: string, combined: CombinedAggregate<unknown>) => {
+    const aggregated = aggregatedTable<G, R>(builder, origin, { name, combined })
+    const store = `${name}-emitted-rows`
+    builder.addStore(origin.input, emittedStore(store, table.key, name))
+    groupings.push({ step: name, combined, topic: repartitionTopic(builder.name, name), store })
+    return aggregated
+  }
 }
 
 /** Writes rows to an output topic. */

@@ -16,8 +16,11 @@ export interface LostState {
   readonly why: string
 }
 
-/** Settings that determine the meaning of a state entry. The others can change at any time. */
+/** The settings that are part of the identity of a store. */
 const STRUCTURE = ['tumbling', 'hopping', 'every', 'align', 'sliding', 'session', 'before', 'after', 'aggregates']
+
+/** The only settings that a step can change without losing its state. The random upgrade tests cover each of them. */
+const CHANGEABLE = ['late', 'emit', 'keep', 'ttl']
 
 /** A string that two steps share only if one can use the state of the other. */
 export function stateSignature({
@@ -64,7 +67,9 @@ export function topologyFingerprint({ parts }: Description): string {
 
 function otherStructure(before: NodeDescription, after: NodeDescription): string | null {
   if (before.type !== after.type) return `it was ${before.type} and is ${after.type} now`
-  for (const setting of [...STRUCTURE, 'zone']) {
+  for (const setting of new Set([...STRUCTURE, ...Object.keys({ ...before.settings, ...after.settings })])) {
+    // A join of two streams marks matched records only if its kind needs that.
+    if (CHANGEABLE.includes(setting) || (setting === 'kind' && !('before' in before.settings))) continue
     const [old, next] = [before.settings[setting], after.settings[setting]]
     if (old !== next) return `${setting} was ${old ?? 'not set'} and is ${next ?? 'not set'} now`
   }

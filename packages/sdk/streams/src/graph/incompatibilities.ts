@@ -1,6 +1,6 @@
 import { MillraceError } from '@millrace/base'
-import type { Description } from './describe.ts'
-import { compareTopologies, formatList } from './difference.ts'
+import type { Description, NodeDescription } from './describe.ts'
+import { compareTopologies } from './difference.ts'
 import { Lineage } from './lineage.ts'
 
 /** Why a version of an application is incompatible with the state that another version has stored. */
@@ -15,13 +15,20 @@ export interface Incompatibility {
 /** @deprecated Use `Incompatibility`. */
 export type Refusal = Incompatibility
 
+/** What a cluster knows about the versions that have run. */
+export interface Past {
+  /** Returns whether a new step has the name of one that was dropped, whose internal topics may still have records. */
+  readonly isReused?: (step: string) => boolean
+  /** Returns whether an earlier release has emitted rows of these topics that are not all recorded yet. */
+  readonly isAdopting?: (topics: readonly string[]) => boolean
+}
+
 /** The steps whose results would be wrong if `after` resumed with the state of `before`. The state of those in `dropState` may be dropped. */
 export function findIncompatibilities(
   before: Description,
   after: Description,
   dropState: readonly string[],
-  /** Whether a step would miss the first records of a topic, because a version before `before` has read them. */
-  misses: (step: string, topic: string) => boolean = () => false,
+  { isReused = () => false, isAdopting = () => false }: Past = {},
 ): Incompatibility[] {
   const [old, next] = [new Lineage(before), new Lineage(after)]
   const { losesState, added } = compareTopologies(before, after)
@@ -31,27 +38,44 @@ export function findIncompatibilities(
     const isKept = next.steps.has(step)
     if (!isKept && dropState.includes(step)) return []
     const fix = isKept
-      ? `Undo that change, or rename ${step} and add ${step} to dropState: it then starts without state.`
+      ? `Undo that change, or ${renaming(next, step)}`
       : `If the state is no longer needed, set dropState to ${JSON.stringify(gone)}.`
     return [{ step, why: `${step} loses its state: ${why}`, fix }]
   })
-  const incomplete = [...next.steps.values()].flatMap((step): Incompatibility[] => {
-    // A table is named after its source topic.
-    const tables = next
-      .groupedTables(step)
-      .map(({ name }) => name)
-      .filter((name) => old.steps.has(name) || old.topics.includes(name) || misses(step.name, name))
-    if (!added.includes(step.name) || tables.length === 0) return []
-    const why = `${step.name} is new, and would lack the values that the table ${formatList(tables)} has had so far`
-    return [
-      {
-        step: step.name,
-        why,
-        fix: `Compute ${step.name} in a separate application, which reads the table from the beginning.`,
-      },
-    ]
+  const inexact = [...next.steps.values()].flatMap((step): Incompatibility[] => {
+    const { name } = step
+    if (added.includes(name) && next.groupedTables(step).length > 0 && isReused(name)) {
+      const why = `${name} has the name of a dropped step, and would also count the records that were left for that one`
+      return [{ step: name, why, fix: `Give ${name} a name that the application has never used.` }]
+    }
+    const earlier = old.steps.get(name)
+    if (earlier === undefined || lost.some((one) => one.step === name)) return []
+    const way = old.derivation(earlier)
+    const topics = way.filter(({ stores }) => stores.length > 0).flatMap((table) => old.sourceTopics(table).flat())
+    if (shapeOf(way) === shapeOf(next.derivation(step)) || !isAdopting(topics)) return []
+    const why = `the steps between ${name} and its tables have changed, but an earlier release of the library has not recorded what they emitted`
+    const fix = `First run the unchanged application with this release, until this check passes. Or ${renaming(next, name)}`
+    return [{ step: name, why, fix }]
   })
-  return [...lost, ...incomplete]
+  return [...lost, ...inexact]
+}
+
+function shapeOf(nodes: readonly NodeDescription[]): string {
+  return JSON.stringify(nodes.map(({ type, settings }) => [type, settings['kind']]))
+}
+
+/** The way forward that every step has. It is the end of a sentence. */
+export function renaming(lineage: Lineage, name: string): string {
+  const step = lineage.steps.get(name) as NodeDescription
+  if (step.type === 'answer' || 'by' in step.settings) {
+    const join = step.type === 'answer' ? name.slice(0, -'-answer'.length) : name
+    return `rename ${join} and add ${join} and ${join}-answer to dropState: it is then computed from its tables.`
+  }
+  if (step.type === 'table' && lineage.topics.includes(name))
+    return `give the table ${name} the option \`name\` and add ${name} to dropState: it is then loaded from its topic.`
+  const effect =
+    lineage.groupedTables(step).length > 0 ? 'is then computed from its table' : 'then starts without state'
+  return `rename ${name} and add ${name} to dropState: it ${effect}.`
 }
 
 /** The internal topics that `after` no longer reads, although it still has a step or output that their records are destined for. */

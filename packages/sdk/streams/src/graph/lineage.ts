@@ -38,6 +38,15 @@ export class Lineage {
     return this.upstream(grouping, ({ stores }) => stores.length === 0).filter(({ stores }) => stores.length > 0)
   }
 
+  /**
+   * For a `groupBy` aggregate or a step of a foreign-key join: the stored tables from which its rows come, and the
+   * nodes in between. It is empty for other steps.
+   */
+  derivation(step: NodeDescription): NodeDescription[] {
+    if (step.type !== 'answer' && this.groupedTables(step).length === 0) return []
+    return this.upstream(this.predecessors(step), ({ stores }) => stores.length === 0)
+  }
+
   /** The stateful steps that the records of these topics reach, also through internal topics. */
   fedBy(topics: readonly string[]): NodeDescription[] {
     return this.downstream(topics).filter(({ stores }) => stores.length > 0)

@@ -10,8 +10,18 @@ const FORMATS = { key: text, value: text } as Pick<SourceNode, 'key' | 'value'>
 /** Rebuilds a topology from its description, without functions and formats. It can be checked, but not run. */
 export function buildOutline({ application, parts, globalTables, internalTopics }: Description): Topology {
   const internal = new Map(internalTopics.map((topic) => [topic.name, topic]))
+  const listed = new Set(parts.flatMap(({ nodes }) => nodes.flatMap(({ stores }) => stores)))
+  const changelogs = internalTopics.filter(({ kind }) => kind === 'changelog')
+  const all = changelogs.map(({ name }) => name.slice(`${application}-`.length, -'-changelog'.length))
+  // No node lists a store with `isAdded`. It is in the sub-topology of the store before it.
+  const withAdded = (store: string): StoreSpec[] => {
+    const later = all.slice(all.indexOf(store) + 1)
+    const end = later.findIndex((name) => listed.has(name))
+    const added = end < 0 ? later : later.slice(0, end)
+    return [toStoreSpec(store), ...added.map((name) => ({ ...toStoreSpec(name), isAdded: true }))]
+  }
   const toNode = ({ topic, stores, ...node }: NodeDescription): Node => {
-    if (topic === undefined) return { ...node, kind: 'step', stores: stores.map(toStoreSpec), create: () => () => {} }
+    if (topic === undefined) return { ...node, kind: 'step', stores: stores.flatMap(withAdded), create: () => () => {} }
     const { kind, partitions } = internal.get(topic) ?? {}
     const role = kind === 'repartition' ? kind : undefined
     const common = { name: node.name, topic, ...FORMATS }

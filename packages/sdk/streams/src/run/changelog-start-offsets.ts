@@ -44,10 +44,10 @@ export function committedStartOffsets(
   const found: Record<string, number> = {}
   const added: string[] = []
   for (const step of subTopology.steps)
-    for (const { name } of step.stores) {
+    for (const { name, owner = step.name } of step.stores) {
       const id = ids.get(name) ?? ''
       const last = decidingCommit(subTopology, { step: step.name, id }, commits)
-      const start = (last?.version ?? Infinity) < (since[step.name] ?? 0) ? undefined : last?.startOffsets?.[id]
+      const start = (last?.version ?? Infinity) < (since[owner] ?? 0) ? undefined : last?.startOffsets?.[id]
       if (start !== undefined) found[id] = start
       else if (last !== undefined) added.push(name)
     }
@@ -91,16 +91,13 @@ export function resolveStartOffsets(facts: StoreFacts): StoreStartOffsets {
 }
 
 /** Where a store starts if the committed offsets do not mention it. */
-function defaultStartOffset(
-  { topology, subTopology, logs, position, added = [], committed }: StoreFacts,
-  store: StoreSpec,
-): number {
+function defaultStartOffset({ topology, logs, position, added = [], committed }: StoreFacts, store: StoreSpec): number {
   const { begins: storeStarts = {}, changelogs, topicIds } = position
   const hasLocalState = changelogs[store.name] !== undefined
   const topic = changelogTopic(topology.name, store)
   const isAdded = added.includes(store.name)
   // The topic of a new table may have been read before.
-  if (isAdded && store.topic !== undefined && !isGrouped(subTopology, store.topic)) return FROM_SOURCE_TOPIC
+  if (isAdded && store.topic !== undefined) return FROM_SOURCE_TOPIC
   // The commit was made by an earlier version of this library.
   if (committed === 'own' && !isAdded) return store.seed === undefined ? 0 : FROM_SOURCE_TOPIC
   const { latest = 0, topicId } = logs.get(topic) ?? {}
@@ -109,11 +106,6 @@ function defaultStartOffset(
   const known = topicIds[topic] === topicId ? storeStarts[store.name] : undefined
   if (store.seed === undefined || (known !== undefined && latest > 0)) return known ?? 0
   return latest === 0 && (committed === 'set' || hasLocalState) ? FROM_SOURCE_TOPIC : 0
-}
-
-/** Such a table must be filled together with its groups, or they would subtract values that they never added. */
-function isGrouped(subTopology: SubTopology, topic: string): boolean {
-  return subTopology.steps.some(({ type, name }) => type === 'groupBy' && upstreamTopics(subTopology, name).has(topic))
 }
 
 /** For the next commit. */

@@ -20,6 +20,8 @@ export interface CommitMetadata {
   readonly startOffsets?: ChangelogStartOffsets | undefined
   /** Whether the table must still be compared with the topic. */
   readonly isUnchecked?: true
+  /** As in `StepContext`. It is missing in the commits of releases that do not record what they emit. */
+  readonly adopting?: readonly string[] | undefined
   /** The application version. */
   readonly version?: number | undefined
   /** The offset itself, because a tool may set another one and keep the metadata. */

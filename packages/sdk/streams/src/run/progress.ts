@@ -8,6 +8,7 @@ import { type CommitOrigin, type CommittedStartOffsets, committedStartOffsets } 
 import {
   readCommitMetadata,
   type ChangelogHashes,
+  type CommitMetadata,
   encodeMetadata,
   readWatermarks,
   wasSetManually,
@@ -17,6 +18,7 @@ import {
 export interface Progress extends CommittedStartOffsets {
   readonly offsets: readonly InputPosition[]
   readonly times: TaskCommit['times']
+  readonly adopting?: TaskCommit['adopting']
   /** The IDs of its input topics. */
   readonly topicIds: Readonly<Record<string, string>>
   /** By input topic. */
@@ -39,7 +41,7 @@ export interface Progress extends CommittedStartOffsets {
 export function offsetsToCommit(
   { sources }: SubTopology,
   progress: Pick<Progress, 'offsets' | 'times'> &
-    Partial<Pick<Progress, 'topicIds' | 'startOffsets' | 'unchecked' | 'version' | 'changelogs'>>,
+    Partial<Pick<Progress, 'topicIds' | 'startOffsets' | 'unchecked' | 'version' | 'changelogs' | 'adopting'>>,
   at: number,
 ): NewOffset[] {
   const { offsets, times, topicIds = {}, startOffsets, unchecked = [], version } = progress
@@ -48,6 +50,7 @@ export function offsetsToCommit(
     const metadata = encodeMetadata(own, {
       id: topicIds[topic],
       version,
+      adopting: progress.adopting,
       offset,
       changelogs: progress.changelogs?.[topic],
       // Stored with each topic, because the next application version may read only one of them.
@@ -64,16 +67,30 @@ export function committedState(
   partition: number,
   committed: readonly NewOffset[],
   since: History['since'] = {},
-): Pick<Progress, 'times' | 'committed' | 'committedAt'> & CommittedStartOffsets {
+): Pick<Progress, 'times' | 'committed' | 'committedAt' | 'adopting'> & CommittedStartOffsets {
   const here = committed.filter((one) => one.partition === partition)
   const own = here.filter((one) => readsTopic(subTopology, one.topic))
   const ats = own.flatMap((one) => readCommitMetadata(one).at ?? [])
   return {
     ...committedStartOffsets(subTopology, here, since),
     times: Object.fromEntries(own.flatMap((one) => timesOfSources(subTopology, one))),
+    adopting: adoptingStores(subTopology, own.length === 0 ? [{}] : own.map(readCommitMetadata), since),
     committedAt: ats.length === 0 ? null : Math.max(...ats),
     committed: own.length > 0 ? (own.every(wasSetManually) ? 'set' : 'own') : committed.length > 0 ? 'others' : 'none',
   }
+}
+
+/** An earlier release has emitted rows without recording them, for all steps that its version of the application had. */
+function adoptingStores(
+  { stores }: SubTopology,
+  commits: readonly CommitMetadata[],
+  since: History['since'],
+): string[] {
+  return stores.flatMap(({ name, owner: step }) => {
+    const lacksRows = ({ adopting, version = 0 }: CommitMetadata): boolean =>
+      step !== undefined && version >= (since[step] ?? 0) && (adopting?.includes(name) ?? true)
+    return commits.some(lacksRows) ? [name] : []
+  })
 }
 
 /** The sources of a topic are numbered, so their names change when a new version adds or removes one. Such a source gets the lowest watermark of the topic. */

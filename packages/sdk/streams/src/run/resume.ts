@@ -88,6 +88,7 @@ export function decideResumption(facts: ResumeFacts): Resumption {
   return {
     ...found,
     offsets: starts.map(({ topic, offset }) => ({ topic, partition, offset })),
+    ...(Object.keys(local).length === 0 && inputs.every(isUnread) && { adopting: [] }),
     storeStarts: resolveStartOffsets({ ...facts, ...found }),
     unchecked: starts.filter(({ isUnchecked }) => isUnchecked).map(({ topic }) => topic),
     topicIds: Object.fromEntries(topics.map((topic) => [topic, ids.get(topic) ?? ''])),
@@ -96,6 +97,10 @@ export function decideResumption(facts: ResumeFacts): Resumption {
     // The next migration knows only the IDs of this cluster.
     isCommitMissing: migrated.length > 0 || inputs.some(({ isLost }) => isLost) || (feedsState && isOfEarlierRelease),
   }
+}
+
+function isUnread({ commit, last }: Input): boolean {
+  return commit === undefined && last === undefined
 }
 
 /** The internal topics that a task reads or writes. */

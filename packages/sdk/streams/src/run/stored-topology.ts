@@ -23,7 +23,7 @@ import {
 import type { Topology } from '../graph/topology.ts'
 import { readMarker } from '../task/event-time.ts'
 import { withSortedKeys } from '../task/sorted-keys.ts'
-import { findLastActiveVersion } from './offset-metadata.ts'
+import { findLastActiveVersion, readCommitMetadata, wasSetManually } from './offset-metadata.ts'
 import { createTopics, findTopics } from './topics.ts'
 
 const KEY = 'topology'
@@ -154,9 +154,12 @@ export async function startupIncompatibilities(
   const { application } = description
   const offsets = await client.admin.groups.offsets(application)
   const next = nextVersion(description, stored, (topics) => findLastActiveVersion(offsets, topics))
-  const misses = (step: string, topic: string): boolean =>
-    next.history.since[step] === versionNumber(next) && offsets.some((one) => one.topic === topic && one.offset > 0)
-  const refusals = findIncompatibilities(stored.description, description, dropState, misses)
+  const commits = offsets.filter((one) => one.offset > 0 && !wasSetManually(one))
+  const refusals = findIncompatibilities(stored.description, description, dropState, {
+    isReused: (step) => Object.hasOwn(stored.history.dropped, step) && next.history.since[step] === versionNumber(next),
+    isAdopting: (topics) =>
+      commits.some((one) => topics.includes(one.topic) && readCommitMetadata(one).adopting?.length !== 0),
+  })
   if (refusals.length > 0) return refusals
   const topics = abandonedTopics(stored.description, description)
   const mayGetMore = topics.length > 0 && (await isRunning(client, application))

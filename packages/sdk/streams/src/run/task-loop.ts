@@ -136,9 +136,10 @@ export class TaskLoop implements Disposable {
       gracePeriods: deps.gracePeriods,
       checksState: written.checksState,
       times: progress.times,
+      adopting: progress.adopting,
     })
     this.inputs = new Inputs(deps, progress.offsets, idleMs / 2)
-    this.committed = JSON.stringify(progress.offsets)
+    this.committed = JSON.stringify([progress.offsets, progress.adopting ?? []])
     this.unchecked = progress.unchecked
   }
 
@@ -276,10 +277,10 @@ export class TaskLoop implements Disposable {
     await this.settle({ mayProcess })
     await this.failures.confirm()
     this.isSettling = false
-    const { changes, times } = task.commit()
+    const { changes, times, adopting } = task.commit()
     for (const { topic, marker } of task.takeMarkers()) this.markers.add(this.records, topic, marker)
     const { offsets } = inputs
-    const position = JSON.stringify(offsets)
+    const position = JSON.stringify([offsets, adopting])
     this.committedAt = this.deps.world.now()
     this.hasProcessed = false
     if (this.records.length === 0 && changes.length === 0 && position === this.committed) {
@@ -290,7 +291,7 @@ export class TaskLoop implements Disposable {
     const { records } = this
     this.records = []
     this.bytes = 0
-    const progress = { ...deps.progress, unchecked: this.unchecked, offsets, times }
+    const progress = { ...deps.progress, unchecked: this.unchecked, offsets, times, adopting }
     const sent = await deps.outputs.commit({
       records,
       changes: this.changelogRecords(changes),

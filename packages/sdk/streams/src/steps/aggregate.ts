@@ -1,7 +1,9 @@
 import { hash } from 'node:crypto'
-import type { CombinedAggregate, States } from '../api/aggregates.ts'
-import type { Row } from '../row.ts'
+import type { CombinedAggregate, States, Terms } from '../api/aggregates.ts'
+import { Row } from '../row.ts'
+import { JSON_FORMAT } from '../task/as-read.ts'
 import { keyText } from '../task/keys.ts'
+import { ADDED_TERMS, REMOVED_TERMS } from '../task/source.ts'
 import { type StepContext, isIncomplete } from '../task/step-context.ts'
 import { type Expiry, type ExpiringStore, expiringStore } from './expiry.ts'
 import { emitComputed, emitDeletion, orNothing } from './tables.ts'
@@ -32,17 +34,30 @@ export class AggregateOperator {
   }
 
   readonly receive = (row: Row): void => {
+    if (!this.combined.removes || row.headers.length === 0) return this.apply(row)
+    const { key, value, timestamp, old } = row
+    const headers = [...row.headers]
+    const pop = (prefix: string): Terms | undefined => {
+      const bytes = headers.at(-1)?.key === prefix + this.store ? headers.pop()?.value : null
+      return bytes ? (JSON_FORMAT.decode(bytes) as Terms) : undefined
+    }
+    const [removed, added] = [pop(REMOVED_TERMS), pop(ADDED_TERMS)]
+    this.apply(new Row(key, value, { timestamp, headers }, old), added, removed)
+  }
+
+  private apply(row: Row, added?: Terms, removed?: Terms): void {
     const { context, combined, totals, store } = this
-    const { key, value, old } = row
+    const { key, value } = row
+    const hasOld = removed !== undefined || row.old !== null
     // The deletion of a value in a table has an old value.
-    if ((key === null || old === null) && isIncomplete(row, context)) return
+    if ((key === null || !hasOld) && isIncomplete(row, context)) return
     totals.expire(key, row.timestamp)
     const { value: before, timestamp: time } = totals.entry(key)
     const timestamp = Math.max(row.timestamp, time)
-    const left = old === null || before === undefined ? before : this.without(before, row)
+    const left = !hasOld || before === undefined ? before : this.without(before, row, removed)
     let after = left
     try {
-      if (value !== null) after = withUncounted(combined.add(left, value), readUncounted(left))
+      if (value !== null) after = withUncounted(combined.add(left, value, added), readUncounted(left))
       if (after === undefined) return
       totals.set(key, after, timestamp)
     } catch (error) {
@@ -68,16 +83,17 @@ export class AggregateOperator {
   }
 
   /** The states without the old value of a row. */
-  private without(states: States, row: Row): States {
+  private without(states: States, row: Row, terms?: Terms): States {
     const { combined } = this
     const uncounted = readUncounted(states)
     const at = uncounted.length === 0 ? -1 : uncounted.indexOf(hashValue(row.old))
     if (at >= 0) return withUncounted(states, uncounted.toSpliced(at, 1))
     try {
-      return withUncounted(combined.remove(states, row.old), uncounted)
+      return withUncounted(combined.remove(states, row.old, terms), uncounted)
     } catch (error) {
       // If it cannot be added either, it was not counted, and its record has failed.
-      if (orNothing(() => combined.add(undefined, row.old)).error === undefined) this.context.failed(error, row)
+      if (row.old === null || orNothing(() => combined.add(undefined, row.old)).error === undefined)
+        this.context.failed(error, row)
       return states
     }
   }

@@ -3,9 +3,10 @@ import { NO_HEADERS, OldValue, refusePromise, Row } from '../row.ts'
 import type { StepContext } from '../task/step-context.ts'
 import type { Format, FormatContext } from '@millrace/client'
 import { forState } from '../task/state-format.ts'
+import { digest, EmittedRows } from './emitted-rows.ts'
 import type { Join } from './stream-join.ts'
 import { type Send, type Subscriber, Subscribers } from './subscribers.ts'
-import { emitChange, orNothing, type TableReader } from './tables.ts'
+import { emitChange, orNothing, type ReadableTable } from './tables.ts'
 
 // A foreign-key join takes three steps, because the rows of both sides are in different partitions:
 //
@@ -72,40 +73,65 @@ function references(
   }
 }
 
-export function subscribe(
-  keyOf: ForeignKeyExtractor,
-  keys: TextFormat<unknown>,
-  rightKeys: TextFormat<unknown>,
-): OperatorFactory {
+/** The table of one side, with the formats of its keys and values. */
+export interface Side {
+  readonly table: ReadableTable
+  readonly keys: TextFormat<unknown>
+  readonly values: TextFormat<unknown>
+  /** The store of its `EmittedRows`. */
+  readonly emitted: string
+}
+
+export interface ForeignKeyJoin extends Join {
+  /** The name of the step that resolves the responses, and of its store. */
+  readonly name: string
+  readonly keyOf: ForeignKeyExtractor
+  readonly left: Side
+  readonly right: Side
+}
+
+/** A value that its format cannot encode has the same digest as any other such value. */
+function digestOf({ values }: Side, value: unknown): string {
+  return digest(orNothing(() => values.encode(value)).value ?? '')
+}
+
+/** The key of a left row, a digest of what its result depends on, and the right key if it refers to one. */
+type Referrer = readonly [from: string, digest: string] | readonly [from: string, digest: string, to: string]
+
+export function subscribe({ name, keyOf, kind, merge, left, right }: ForeignKeyJoin): OperatorFactory {
+  // The right values are in other tasks, so only the source text can show that `merge` has changed.
+  const version = digest(`${kind} ${String(merge)}`)
   return (context) => {
     const emit = context.output()
     const { partition } = context
-    const reference = references(context, keyOf, rightKeys)
-    const refersTo = (value: unknown): unknown => reference(value)?.key ?? null
-    return (row) => {
-      const before = orNothing(() => refersTo(row.old)).value
-      const { value: after, error } = orNothing(() => refersTo(row.value))
-      const from = keys.encode(row.key) || EMPTY_KEY
-      const isSame = before !== null && after !== null && context.keyId(before) === context.keyId(after)
-      if (before !== null && !isSame)
-        emit(new Row(before, { from, partition, isOver: true } satisfies Subscription, row))
-      if (after !== null) emit(new Row(after, { from, partition, isOver: false } satisfies Subscription, row))
-      if (error !== undefined) throw error.cause
+    const reference = references(context, keyOf, right.keys)
+    const send = (row: Row, [from, , to]: Referrer, { isOver }: Pick<Subscription, 'isOver'>): void => {
+      if (to !== undefined)
+        emit(new Row(right.keys.decode(to), { from, partition, isOver } satisfies Subscription, row))
     }
+    const rows = new EmittedRows<Referrer>(context, {
+      table: left.table,
+      store: left.emitted,
+      project({ key, value }, before) {
+        const own = [before?.[0] ?? (left.keys.encode(key) || EMPTY_KEY), version + digestOf(left, value)] as const
+        const to = reference(value)
+        return to === null ? own : [...own, right.keys.encode(to.key)]
+      },
+      replace(row, before, after) {
+        if (before !== null && before[2] !== after?.[2]) send(row, before, { isOver: true })
+        if (after !== null) send(row, after, { isOver: false })
+      },
+      corrected: (row) => context.receiver(name)(row, 1),
+    })
+    return (row) => rows.receive(row)
   }
 }
 
-/** The table of one side, and the formats of the right keys and values. */
-interface Side {
-  readonly table: TableReader<unknown, unknown>
-  readonly keys: TextFormat<unknown>
-  readonly values: TextFormat<unknown>
-}
-
 /** Input 0 has the subscriptions, input 1 the changes of the right table. */
-export function respond(store: string, { table, keys, values }: Side): OperatorFactory {
+export function respond(store: string, right: Side): OperatorFactory {
+  const { table, keys, values } = right
   return (context) => {
-    const lookup = table(context)
+    const lookup = table.read(context)
     const emit = context.output()
     const sender = (of: string, row: Row): Send => {
       let response: SubscriptionResponse | undefined
@@ -123,11 +149,19 @@ export function respond(store: string, { table, keys, values }: Side): OperatorF
       return new Row(key, value, { timestamp: Math.max(timestamp, time), headers: NO_HEADERS })
     }
     const subscribers = new Subscribers(context, store, (of, time) => sender(of, current(keys.decode(of), time)))
+    const rows = new EmittedRows(context, {
+      table,
+      store: right.emitted,
+      project: ({ value }) => [digestOf(right, value)],
+      replace(row) {
+        const of = keys.encode(context.equalKey(row.key))
+        subscribers.notify(of, row.timestamp, sender(of, row))
+      },
+    })
     return (row, input) => {
-      const refused = input === 0 ? (row.value as Subscription).refused : undefined
+      if (input === 1) return rows.receive(row)
+      const { refused, isOver, ...subscriber } = row.value as Subscription
       const of = keys.encode(context.equalKey(refused === undefined ? row.key : keys.decode(refused)))
-      if (input === 1) return subscribers.notify(of, row.timestamp, sender(of, row))
-      const { isOver, ...subscriber } = row.value as Subscription
       if (refused !== undefined) return sender(of, new Row(null, null, row))(subscriber)
       if (isOver) return subscribers.remove(of, subscriber.from, row.timestamp)
       subscribers.add(of, subscriber, row.timestamp)
@@ -137,13 +171,11 @@ export function respond(store: string, { table, keys, values }: Side): OperatorF
 }
 
 /** Input 0 has the responses, input 1 the changes of the left table. The results are stored, because they are made of two messages. */
-export function resolve(
-  store: string,
-  { table, keyOf, keys, values, kind, merge }: Side & Join & { readonly keyOf: ForeignKeyExtractor },
-): OperatorFactory {
+export function resolve({ name: store, keyOf, kind, merge, left: { table }, right }: ForeignKeyJoin): OperatorFactory {
+  const { keys, values } = right
   return (context) => {
     const results = context.store<unknown, unknown>(store)
-    const lookup = table(context)
+    const lookup = table.read(context)
     const emit = context.output()
     const reference = references(context, keyOf, keys)
     const change = (row: Row, compute: () => unknown): void => {

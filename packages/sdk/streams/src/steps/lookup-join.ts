@@ -2,7 +2,7 @@ import type { OperatorFactory } from '../graph/node.ts'
 import { Row, type StreamRecord } from '../row.ts'
 import type { Change } from '../task/changes.ts'
 import type { Join } from './stream-join.ts'
-import { emitComputed, orNothing, type TableReader } from './tables.ts'
+import { emitComputed, lookUp, type TableReader } from './tables.ts'
 
 /** Joins each record of a stream with the current value of a table: that of its own key, or of the key that `selectKey` finds in it. */
 export function lookupJoin(
@@ -27,11 +27,20 @@ export interface TablePair extends Join {
   readonly right: TableReader<unknown, unknown>
 }
 
-/** Joins two tables by their keys. A change on either side changes the result. */
-export function tableJoin({ left, right, kind, merge }: TablePair): OperatorFactory {
+/**
+ * Joins two tables by their keys. A change on either side changes the result. `store` has the keys of the results, so
+ * that each gets its tombstone, even if a new version would not have emitted it.
+ */
+export function tableJoin({ left, right, kind, merge }: TablePair, store: string): OperatorFactory {
   return (context) => {
     const [readLeft, readRight] = [left(context), right(context)]
-    const emit = context.output()
+    const output = context.output()
+    const emitted = context.store<unknown, 1>(store)
+    const emit = (row: Row): void => {
+      if (row.value === null && !row.isLost) emitted.delete(row.key, row.timestamp)
+      else if (emitted.get(row.key) === undefined) emitted.set(row.key, 1, row.timestamp)
+      output(row)
+    }
     const pair = (key: unknown, since?: number): Joinable => {
       const [a, b] = [readLeft(key, since), readRight(key, since)]
       // The entry of a store changes in place.
@@ -45,8 +54,10 @@ export function tableJoin({ left, right, kind, merge }: TablePair): OperatorFact
       if (since === changes.length && since > 0) return
       lastSeen = { changes, count: changes.length }
       const [now, before] = [pair(row.key), pair(row.key, since)]
+      const wasEmitted = emitted.get(row.key) === undefined ? undefined : true
       emitComputed(emit, {
         row,
+        wasEmitted: () => wasEmitted,
         timestamp: now.timestamp,
         oldTimestamp: before.timestamp,
         compute: () => joinValues(now.left, now.right, { kind, merge }),
@@ -69,8 +80,8 @@ export function readJoined({ left, right, kind, merge }: TablePair): TableReader
     const [readLeft, readRight] = [left(context), right(context)]
     return (key, since, at) => {
       const [a, b] = [readLeft(key, since, at), readRight(key, since, at)]
-      const { value } = orNothing(() => joinValues(a.value ?? null, b.value ?? null, { kind, merge }))
-      return { value: value ?? undefined, timestamp: Math.max(a.timestamp, b.timestamp) }
+      const value = lookUp(context, () => joinValues(a.value ?? null, b.value ?? null, { kind, merge }))
+      return { value, timestamp: Math.max(a.timestamp, b.timestamp) }
     }
   }
 }

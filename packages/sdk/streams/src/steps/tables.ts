@@ -1,5 +1,5 @@
 import type { OperatorFactory } from '../graph/node.ts'
-import { NO_HEADERS, OldValue, refusePromise, Row, type RecordFunction } from '../row.ts'
+import { NO_HEADERS, OldValue, refusePromise, Row, type RecordFunction, type StreamRecord } from '../row.ts'
 import type { StepContext } from '../task/step-context.ts'
 import type { StoreEntry } from '../task/store.ts'
 import { expiresAt, type Expiry, expiringStore, type OnExpired } from './expiry.ts'
@@ -13,6 +13,15 @@ export type Lookup<K, V> = (key: K, since?: number, at?: number) => StoreEntry<V
 /** Creates the lookup of a table for a step that reads its state. */
 export type TableReader<K, V> = (context: StepContext) => Lookup<K, V>
 
+/** How a step reads a table. */
+export interface ReadableTable {
+  readonly read: TableReader<unknown, unknown>
+  /** The stores from which its values are computed. */
+  readonly reads: readonly string[]
+}
+
+export type TableFunction = RecordFunction<unknown, unknown, unknown>
+
 /** Emits a change, unless both the old and the new value are null. */
 export function emitChange(emit: (row: Row) => void, change: Row): void {
   if (change.value !== null || change.old !== null) emit(change)
@@ -22,20 +31,24 @@ interface Computed extends Partial<Pick<Row, 'timestamp' | 'oldTimestamp'>> {
   readonly row: Row
   readonly compute: () => unknown
   readonly computeOld: () => unknown
+  /** Returns whether the step has emitted a value for the key, or undefined to judge that by `computeOld`. */
+  readonly wasEmitted?: () => boolean | undefined
 }
 
 /** The results of a user function for both values of a change. */
 export function emitComputed(emit: (row: Row) => void, computed: Computed): void {
   const { row, timestamp = row.timestamp, oldTimestamp = row.oldTimestamp, compute, computeOld } = computed
   const { value, error } = orNothing(compute)
-  const old = new OldValue(() => orNothing(computeOld).value, oldTimestamp)
   const isLost = row.isLost || error !== undefined
   const source = { timestamp, headers: row.headers, isLost, value: row.value, bytes: row.bytes }
   // If the old value has failed, it is unknown what the downstream steps have.
   const hadValue = (): boolean => {
+    const known = computed.wasEmitted?.()
+    if (known !== undefined) return known
     const before = orNothing(computeOld)
     return before.value !== null || before.error !== undefined
   }
+  const old = new OldValue(() => orNothing(computeOld).value, oldTimestamp, hadValue)
   if (value !== null || hadValue()) emit(new Row(row.key, value, source, old))
   if (error !== undefined) throw error.cause
 }
@@ -92,19 +105,50 @@ export function readStore<K, V>(store: string, expiry: Expiry | null = null): Ta
   }
 }
 
-/** Maps or filters the values of a table: `change` returns null for those that are filtered out. */
-export function mapTable<K, V>(change: RecordFunction<K, V, unknown>): OperatorFactory {
+/** Calls a function of a table with the new or the old value of a change. */
+export function applyTo(change: TableFunction, row: Row, which: 'value' | 'old'): unknown {
+  const [value, timestamp] = which === 'old' ? [row.old, row.oldTimestamp] : [row.value, row.timestamp]
+  return value === null ? null : change(value, new Row(row.key, value, { timestamp, headers: row.headers }))
+}
+
+export function mapTable(change: TableFunction): OperatorFactory {
   return (context) => {
     const emit = context.output()
-    const apply = (value: unknown, { key, headers }: Row, timestamp: number): unknown =>
-      value === null ? null : change(value as V, new Row(key as K, value as V, { timestamp, headers }))
     return (row) =>
       emitComputed(emit, {
         row,
-        compute: () => apply(row.value, row, row.timestamp),
-        computeOld: () => apply(row.old, row, row.oldTimestamp),
+        compute: () => applyTo(change, row, 'value'),
+        computeOld: () => applyTo(change, row, 'old'),
+        wasEmitted: () => (row.old === null ? row.hadValue : undefined),
       })
   }
+}
+
+/** A record from the state, as a function of a table gets it. It notes if the function needs its headers. */
+export class StoredRecord<K, V> implements StreamRecord<K, V> {
+  readonly key: K
+  readonly value: V
+  readonly timestamp: number
+  readonly #lookups: StepContext['lookups']
+
+  constructor({ key, value, timestamp }: Omit<StreamRecord<K, V>, 'headers'>, lookups: StepContext['lookups']) {
+    this.key = key
+    this.value = value
+    this.timestamp = timestamp
+    this.#lookups = lookups
+  }
+
+  get headers(): StreamRecord['headers'] {
+    this.#lookups.lacksHeaders = true
+    return NO_HEADERS
+  }
+}
+
+/** Computes the value of a lookup, which is undefined if a function fails. */
+export function lookUp<T>({ lookups }: StepContext, compute: () => T | null): T | undefined {
+  const { value, error } = orNothing(compute)
+  if (error !== undefined) lookups.hasFailed = true
+  return value ?? undefined
 }
 
 export function readMapped<K, V, R>(
@@ -116,8 +160,8 @@ export function readMapped<K, V, R>(
     return (key, since, at) => {
       const { value, timestamp } = lookup(key, since, at)
       if (value === undefined) return { value: undefined, timestamp }
-      const changed = orNothing(() => change(value, new Row(key, value, { timestamp, headers: NO_HEADERS }))).value
-      return { value: changed ?? undefined, timestamp }
+      const record = new StoredRecord({ key, value, timestamp }, context.lookups)
+      return { value: lookUp(context, () => change(value, record)), timestamp }
     }
   }
 }
@@ -127,24 +171,5 @@ export function changes(): OperatorFactory {
   return (context) => {
     const emit = context.output()
     return (row) => emit(new Row(row.key, row.value, row))
-  }
-}
-
-/** Rekeys the values of a table: a change is subtracted from the old key and added to the new one. */
-export function rekeyTable<K, V>(selectKey: RecordFunction<K, V, unknown>): OperatorFactory {
-  return (context) => {
-    const emit = context.output()
-    const key = (value: unknown, row: Row, timestamp: number): unknown =>
-      selectKey(value as V, new Row(row.key as K, value as V, { timestamp, headers: row.headers }))
-    return (row) => {
-      const { old } = row
-      const from = orNothing(() => (old === null ? null : key(old, row, row.oldTimestamp))).value
-      const { value: to, error } = orNothing(() => (row.value === null ? null : key(row.value, row, row.timestamp)))
-      if (from !== null && to !== null && context.keyId(from) === context.keyId(to))
-        return emit(new Row(to, row.value, row, old))
-      if (from !== null) emit(new Row(from, null, row, old))
-      if (to !== null) emit(new Row(to, row.value, row))
-      if (error !== undefined) throw error.cause
-    }
   }
 }

@@ -1,7 +1,7 @@
-import { type Format, type FormatContext, json } from '@millrace/client'
+import { type Format, type FormatContext, json, type PlainFormat } from '@millrace/client'
 
 /** `json()` returns the same object each time, by which values that are JSON are recognised. */
-export const JSON_FORMAT: Format<unknown> = json()
+export const JSON_FORMAT: PlainFormat<unknown> = json()
 
 /**
  * Encodes a value. If it still equals `read`, those bytes are returned: JSON can have numbers that JavaScript rounds, such as 64-bit IDs, and an application

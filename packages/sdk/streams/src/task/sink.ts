@@ -1,8 +1,8 @@
 import type { Format, FormatContext } from '@millrace/client'
 import type { Receive, SinkNode } from '../graph/node.ts'
-import { NO_HEADERS, Row } from '../row.ts'
+import { Row } from '../row.ts'
 import { encodeAsRead } from './as-read.ts'
-import { OLD_VALUE, readOldValue, withoutDescriptions } from './source.ts'
+import { ADDED_TERMS, OLD_VALUE, REMOVED_TERMS, withoutDescriptions } from './source.ts'
 import type { PendingWork } from './step-context.ts'
 import type { OutputRecord } from './task-options.ts'
 import {
@@ -69,8 +69,10 @@ function resultWriter(node: SinkNode, { send, limits, now }: Destination): (row:
 function changeWriter(node: SinkNode, { send, limits, now }: Destination): (row: Row) => void {
   const write = (row: Row): void => {
     const record = withAnyTime(encode(node, row), limits(), now())
-    const old = readOldValue(record.headers)
-    const bytes = (record.key?.length ?? 0) + (record.value?.length ?? 0) + (old?.length ?? 0) + INTERNAL_BYTES
+    let bytes = (record.key?.length ?? 0) + (record.value?.length ?? 0) + INTERNAL_BYTES
+    for (const { key, value } of record.headers)
+      if (key === OLD_VALUE) bytes += value?.length ?? 0
+      else if (key.startsWith(ADDED_TERMS) || key.startsWith(REMOVED_TERMS)) bytes += key.length + (value?.length ?? 0)
     refuse(node, sizeRefusal(limits(), bytes) ?? rejectionReason(limits(), record, now()))
     send(record)
   }
@@ -83,12 +85,14 @@ function changeWriter(node: SinkNode, { send, limits, now }: Destination): (row:
     }
   }
   return (row) => {
-    const { key, value, old, timestamp } = row
-    if (old === null && node.fallback === undefined) return write(row)
+    const { key, value, old, timestamp, headers, bytes } = row
+    const hasOldTerms = headers.at(-1)?.key.startsWith(REMOVED_TERMS) === true
+    if (old === null && !hasOldTerms && node.fallback === undefined) return write(row)
     if (isWritten(row)) return
     const instead = node.fallback?.(row) ?? { key, value: null }
-    isWritten(new Row(instead.key, instead.value, { timestamp, headers: NO_HEADERS }, old))
-    if (value !== null) write(new Row(key, value, row))
+    const split = headers.length - Number(hasOldTerms)
+    isWritten(new Row(instead.key, instead.value, { timestamp, headers: headers.slice(split) }, old))
+    if (value !== null) write(new Row(key, value, { timestamp, headers: headers.slice(0, split), value, bytes }))
   }
 }
 

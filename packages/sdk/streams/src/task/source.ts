@@ -11,6 +11,13 @@ import { ownTime } from './topic-limits.ts'
 /** Holds the old value of a change, in the records of a table that pass through a repartition topic. */
 export const OLD_VALUE = 'millrace-old'
 
+/**
+ * These hold the `Terms` of the new and the old value. The name of the aggregate follows, because earlier releases
+ * pass the headers on. Both have the same length, so that a topic accepts a retraction if it has accepted the value.
+ */
+export const ADDED_TERMS = 'millrace-add:'
+export const REMOVED_TERMS = 'millrace-sub:'
+
 /** Processing time waits this long for the next record before it advances with the clock. */
 const ARRIVAL_IDLE_MS = 1000
 

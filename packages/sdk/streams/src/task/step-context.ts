@@ -23,6 +23,15 @@ export interface StepContext {
   readonly mustPause: () => boolean
   /** The function that emits a row to the steps downstream of an output. */
   output(name?: string): (row: Row) => void
+  /** The function that passes a row to one later node of the task. */
+  receiver(node: string): (row: Row, input: number) => void
+  /**
+   * The stores with `owner` that lack rows, because an earlier release has emitted these without recording them. A
+   * step removes its store when it has caught up on that.
+   */
+  readonly adopting: Set<string>
+  /** The lookups of this step set these flags when a function of a table throws, or reads headers, which are not stored. */
+  readonly lookups: { hasFailed: boolean; lacksHeaders: boolean }
   /** Timers in event time, or by another `clock`. The step must have a store from `timerStore` with this name. */
   timers(store: string, onTimer: OnTimer, clock?: TimerClock): Timers
   /** The watermark of the step, which includes its grace period: what ends at or before it is closed. It never moves back. */
@@ -49,7 +58,7 @@ export interface StepContext {
   /** A string that only equal keys share. */
   keyId(key: unknown): string
   /** Reports an error in one of several effects of a row or timer, so that the others still happen. Throws if the task has to stop. */
-  failed(error: unknown, record: StreamRecord): void
+  failed(error: unknown, record: StreamRecord, step?: string): void
   /** As in `TaskHost`. */
   readonly warn?: ((message: string) => void) | undefined
   /** Increments a counter of the step, such as `late`. */

@@ -44,6 +44,8 @@ export interface StoreSpec<K = any, V = any> {
   readonly role: 'table' | 'windows' | 'internal'
   /** Unknown to earlier versions of this library. Their workers would treat a description that lists it as a loss of state. */
   readonly isAdded?: boolean
+  /** For a store that records what was emitted: the stateful step with which it begins and ends. */
+  readonly owner?: string
   /**
    * Whether its changes are written before or after those of the other stores. With `around`, values come first and
    * tombstones last. Without transactions, a crash can leave a partial commit: a timer must exist as long as the state

@@ -71,6 +71,8 @@ export interface TaskOptions {
   readonly mayRepeat?: boolean
   /** By step: `gracePeriods` of its context. */
   readonly gracePeriods?: GracePeriodHistory
+  /** `adopting` of the last commit. */
+  readonly adopting?: readonly string[] | undefined
   /** `times` of the last commit. */
   readonly times?: TaskCommit['times']
 }
@@ -81,6 +83,8 @@ export interface TaskOptions {
  */
 export interface TaskCommit {
   readonly changes: readonly StoreChange[]
+  /** As in `StepContext`. */
+  readonly adopting: readonly string[]
   /** By source and writer. */
   readonly times: Readonly<Record<string, ChannelTimes>>
 }

@@ -51,6 +51,7 @@ export class Task {
   private readonly expirers = new Map<string, StepContext['expireJoined']>()
   private readonly equalKey: StepContext['equalKey']
   private readonly keyId: StepContext['keyId']
+  private readonly adopting: Set<string>
   private clock: Clock
   /** The wall clock, for the application's wall-clock timers. */
   private wallClock: number
@@ -70,6 +71,7 @@ export class Task {
     this.host = host
     this.jobs = new Jobs({ mustPause: () => host.mustPause?.() === true, wake: () => host.answered?.() })
     this.errors = new StepErrors((error) => host.failed(error))
+    this.adopting = new Set(options.adopting)
     this.hasRun = Object.keys(options.times ?? {}).length > 0
     this.clock = { now: options.now, realTime: options.now }
     this.wallClock = options.now
@@ -190,6 +192,7 @@ export class Task {
     for (const timers of this.timers) timers.commit()
     return {
       changes: Array.from(this.stores.values(), (store) => store.takeChanges()).flat(),
+      adopting: [...this.adopting],
       times: this.reachedTimes(),
     }
   }
@@ -254,6 +257,9 @@ export class Task {
       pending: this.pendingWork(node.name),
       output: (output) => forwarder(options.subTopology, { node: node.name, output }, receivers),
       store: <K, V>(name: string) => (this.stores.get(name) ?? host.global(name)) as Store<K, V>,
+      receiver: (name) => receivers.get(name) as Receive,
+      adopting: this.adopting,
+      lookups: { hasFailed: false, lacksHeaders: false },
       scan: (store) => this.scan(store, options),
       load: (job) => jobs.load(job),
       defer: (job) => jobs.addUrgent(followedBy(job, watermark.hold())),
@@ -275,7 +281,7 @@ export class Task {
       keyId: this.keyId,
       count: (counter) => void (counters[counter] = (counters[counter] ?? 0) + 1),
       warn: host.warn,
-      failed: (error, record) => errors.fail(node.name, record, error),
+      failed: (error, record, step = node.name) => errors.fail(step, record, error),
     }
     const timers: StepTimers = new StepTimers(node, { watermark, jobs, context, options })
     const receive = node.create(context)

@@ -31,9 +31,9 @@ const days =
   (read) =>
     read('a').window({ tumbling: '1d', zone }).aggregate('x', n, { emit: 'onClose' })
 const pairs =
-  (left: string, right: string): Declare =>
+  (left: string, right: string, kind: 'inner' | 'left' = 'inner'): Declare =>
   (read) =>
-    rekeyed(read(left)).join('x', rekeyed(read(right)), { within: '1m' }, () => 1)
+    rekeyed(read(left)).join('x', rekeyed(read(right)), { within: '1m', kind }, () => 1)
 const groups =
   (topic: string): Declare =>
   (_, app) => {
@@ -48,8 +48,7 @@ it.each<[string, Declare, Declare]>([
   ['zone was Europe/Berlin and is Asia/Tokyo now', days('Europe/Berlin'), days('Asia/Tokyo')],
   ['its sides were swapped', pairs('a', 'b'), pairs('b', 'a')],
   ['it aggregated the table a and aggregates the table b now', groups('a'), groups('b')],
-  ['would lack the values that the table a has had so far', (_, app) => app.table('a'), groups('a')],
-  ['is new, and would lack the values', (read) => read('a').to('out'), groups('a')],
+  ['kind was inner and is left now', pairs('a', 'b'), pairs('a', 'b', 'left')],
 ])('refuses a step, also with dropState: %s', (why, before, after) => {
   expect(findIncompatibilities(program(before), program(after), ['x'])).toMatchObject([
     { step: 'x', why: expect.stringContaining(why) as string },
@@ -68,6 +67,7 @@ it.each<[string, Declare, Declare]>([
         .aggregate('x', n),
   ],
   ['another topic is read before keyBy', totalByValue('a'), totalByValue('b')],
+  ['it groups a table that exists', (_, app) => app.table('a'), groups('a')],
   ['it is new together with its table', (read) => read('c').to('d'), groups('a')],
 ])('accepts a step if %s', (_, before, after) => {
   expect(findIncompatibilities(program(before), program(after), [])).toEqual([])

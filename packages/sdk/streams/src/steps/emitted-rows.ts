@@ -1,0 +1,125 @@
+import { hash } from 'node:crypto'
+import { MillraceError } from '@millrace/base'
+import { type Format, json } from '@millrace/client'
+import { NO_HEADERS, Row, type StreamRecord } from '../row.ts'
+import type { Job } from '../task/jobs.ts'
+import { plainKeys } from '../task/keys.ts'
+import type { StepContext } from '../task/step-context.ts'
+import type { Store, StoreSpec } from '../task/store.ts'
+import { type Lookup, orNothing, type ReadableTable, StoredRecord } from './tables.ts'
+
+/** What a step has emitted for one row of a table. */
+export type Emission = readonly string[]
+
+/** Without transactions it is written before the table, so that a replayed record finds what was emitted last. */
+export function emittedStore(name: string, key: Format<unknown>, owner: string): StoreSpec {
+  return { name, keys: plainKeys(key), value: json(), role: 'internal', isAdded: true, writeOrder: 'first', owner }
+}
+
+export function digest(text: string): string {
+  return hash('sha1', text, 'base64').slice(0, 12)
+}
+
+export interface Emitter<E extends Emission> {
+  readonly table: ReadableTable
+  readonly store: string
+  /** Returns what to emit for a value, or null for nothing. If it throws, the value counts as missing. */
+  readonly project: (record: StreamRecord, before: E | null) => E | null
+  /** Replaces one emission by another. */
+  readonly replace: (row: Row, before: E | null, after: E | null) => void
+  /** It is called after `replace` for a row that has changed without a record. */
+  readonly corrected?: (row: Row) => void
+}
+
+/**
+ * Records what a step has emitted for each row of a table, so that it retracts exactly that, whichever version of the
+ * application runs by then.
+ *
+ * Functions cannot be compared. So after each start, a background job computes all rows again and corrects those that
+ * differ. The same job passes the existing rows of the table to a new step.
+ */
+export class EmittedRows<E extends Emission> {
+  private readonly context: StepContext
+  private readonly emitter: Emitter<E>
+  private readonly emitted: Store<unknown, E>
+  private readonly lookup: Lookup<unknown, unknown>
+  private readonly skipped = { hasFailed: false, lacksHeaders: false }
+
+  constructor(context: StepContext, emitter: Emitter<E>) {
+    this.context = context
+    this.emitter = emitter
+    this.emitted = context.store(emitter.store)
+    this.lookup = emitter.table.read(context)
+    context.inBackground(this.reconcileAll())
+  }
+
+  receive(row: Row): void {
+    const before = this.previous(row)
+    const { value: after, error } = orNothing(() => {
+      const emission = row.value === null ? null : this.emitter.project(row, before)
+      if (emission !== null) this.emitted.set(row.key, emission, row.timestamp)
+      return emission
+    })
+    if (after === null) this.emitted.delete(row.key, row.timestamp)
+    this.emitter.replace(row, before, after)
+    if (error !== undefined) throw error.cause
+  }
+
+  private get isAdopting(): boolean {
+    return this.context.adopting.has(this.emitter.store)
+  }
+
+  private previous(row: Row): E | null {
+    return this.emitted.get(row.key) ?? (this.isAdopting ? this.recomputeOld(row) : null)
+  }
+
+  /** Returns what an earlier release has emitted for the old value, provided that it had the same functions. */
+  private recomputeOld({ key, old: value, oldTimestamp: timestamp, headers }: Row): E | null {
+    return value === null ? null : orNothing(() => this.emitter.project({ key, value, timestamp, headers }, null)).value
+  }
+
+  private *reconcileAll(): Job {
+    const { context, skipped } = this
+    const { table, store } = this.emitter
+    for (const name of table.reads) yield* context.scan(name).each((key) => this.reconcile(key))
+    // The deletion of a row does not arrive here if today's functions leave that row out.
+    yield* context.scan(store).each((key) => this.reconcile(key))
+    if (!skipped.lacksHeaders) context.adopting.delete(store)
+    if (!skipped.hasFailed && !skipped.lacksHeaders) return
+    const why = skipped.hasFailed ? 'a function or format fails for them' : 'a function reads their headers'
+    context.warn?.(
+      `some rows of ${table.reads.join(' and ')} cannot be computed again for ${store}, because ${why}: they keep their results until they are written again`,
+    )
+  }
+
+  private reconcile(key: unknown): void {
+    const before = this.emitted.get(key) ?? null
+    const { row, after } = this.recompute(key, before) ?? {}
+    if (row === undefined || after === undefined || JSON.stringify(before) === JSON.stringify(after)) return
+    this.context.resume(row, null, () => {
+      if (after === null) this.emitted.delete(key, row.timestamp)
+      else this.emitted.set(key, after, row.timestamp)
+      if (before === null && this.isAdopting) return
+      this.emitter.replace(row, before, after)
+      this.emitter.corrected?.(row)
+    })
+  }
+
+  /** Returns null if the state does not suffice to compute the row. */
+  private recompute(key: unknown, before: E | null): { readonly row: Row; readonly after: E | null } | null {
+    const { lookups } = this.context
+    lookups.hasFailed = lookups.lacksHeaders = false
+    const { value: found, error } = orNothing(() => {
+      const { value = null, timestamp: time } = this.lookup(key)
+      const timestamp = time > -Infinity ? time : this.emitted.entry(key).timestamp
+      const row = new Row(key, value, { timestamp, headers: NO_HEADERS })
+      return { row, after: value === null ? null : this.emitter.project(new StoredRecord(row, lookups), before) }
+    })
+    if (error?.cause instanceof MillraceError && error.cause.code === 'IO_FAILED') throw error.cause
+    const { hasFailed, lacksHeaders } = this.context.lookups
+    if (lacksHeaders) this.skipped.lacksHeaders = true
+    else if (hasFailed || error !== undefined) this.skipped.hasFailed = true
+    else return found
+    return null
+  }
+}

@@ -1,0 +1,76 @@
+import type { Row } from '../row.ts'
+import type { Job } from '../task/jobs.ts'
+import type { StepContext } from '../task/step-context.ts'
+import type { Store } from '../task/store.ts'
+import { applyTo, emitComputed, orNothing, type ReadableTable, StoredRecord, type TableFunction } from './tables.ts'
+
+export interface TableFilter {
+  readonly table: ReadableTable
+  readonly store: string
+  /** Returns the value, or null to leave it out. */
+  readonly select: TableFunction
+  /** Identifies the filter in its store. Filters have no names, so another one can inherit that store. */
+  readonly id: string
+}
+
+/**
+ * Filters a table, and stores the keys that it has left out. It omits a tombstone only for these. Any other key may
+ * have passed an earlier version of the filter, or with other headers.
+ */
+export class TableFilterOperator {
+  private readonly context: StepContext
+  private readonly filter: TableFilter
+  private readonly leftOut: Store<unknown, string>
+  private readonly emit: (row: Row) => void
+
+  constructor(context: StepContext, filter: TableFilter) {
+    this.context = context
+    this.filter = filter
+    this.leftOut = context.store(filter.store)
+    this.emit = context.output()
+    if (context.adopting.has(filter.store)) context.inBackground(this.adopt())
+  }
+
+  readonly receive = (row: Row): void => {
+    const { select, id } = this.filter
+    const wasLeftOut = this.leftOut.get(row.key) === id
+    const { value, error } = orNothing(() => applyTo(select, row, 'value'))
+    if (row.value === null || value !== null || error !== undefined) this.leftOut.delete(row.key, row.timestamp)
+    else if (!wasLeftOut) this.leftOut.set(row.key, id, row.timestamp)
+    emitComputed(this.emit, {
+      row,
+      compute: () => {
+        if (error !== undefined) throw error.cause
+        return value
+      },
+      computeOld: () => applyTo(select, row, 'old'),
+      wasEmitted: () => this.wasEmitted(row, { wasLeftOut }),
+    })
+  }
+
+  private wasEmitted(row: Row, { wasLeftOut }: { readonly wasLeftOut: boolean }): boolean | undefined {
+    // A downstream step may have looked the old value up, with today's filter.
+    if (wasLeftOut) return this.passes(row.key, row.old, row.oldTimestamp) === true
+    return this.context.adopting.has(this.filter.store) ? undefined : row.hadValue
+  }
+
+  /** Returns undefined without a value, and if the filter fails or needs headers. */
+  private passes(key: unknown, value: unknown, timestamp: number): boolean | undefined {
+    if (value === null) return undefined
+    const lookups = { hasFailed: false, lacksHeaders: false }
+    const selected = orNothing(() => this.filter.select(value, new StoredRecord({ key, value, timestamp }, lookups)))
+    return lookups.lacksHeaders || selected.error !== undefined ? undefined : selected.value !== null
+  }
+
+  /** Records the keys that an earlier release has left out. */
+  private *adopt(): Job {
+    const { table, store, id } = this.filter
+    const lookup = table.read(this.context)
+    for (const name of table.reads)
+      yield* this.context.scan(name).each((key) => {
+        const { value = null, timestamp = 0 } = orNothing(() => lookup(key)).value ?? {}
+        if (this.passes(key, value, timestamp) === false) this.leftOut.set(key, id, timestamp)
+      })
+    this.context.adopting.delete(store)
+  }
+}
