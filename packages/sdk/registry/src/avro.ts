@@ -6,6 +6,7 @@ import { type AvroTypes, avroTypes } from './avro-types.ts'
 import { SchemaError } from './errors.ts'
 import type { Decoder, Encoder, SchemaLanguage } from './schema-format.ts'
 import type { Schema } from './schemas.ts'
+import { resolveAvro } from './stored-values.ts'
 import { PREFIX_BYTES, writePrefix } from './wire-format.ts'
 
 export interface AvroOptions {
@@ -32,6 +33,10 @@ export function avroLanguage<T>(types: AvroTypes, bytesWithLength: boolean): Sch
       const type = compileAvro(types, schema)
       const encode = encoder<T>(type, id)
       return isBytes(type) && !bytesWithLength ? encodingWithoutLength(encode) : encode
+    },
+    resolver: (reader) => {
+      const type = compileAvro(types, reader)
+      return (value) => resolveAvro(type, value)
     },
     decoder: (writer, reader) => {
       const type = compileAvro(types, writer)

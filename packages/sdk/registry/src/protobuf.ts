@@ -7,6 +7,7 @@ import { indexesOf, messageAt, messageFinder, parseFile, type ProtobufFile } fro
 import type { Mapping } from './protobuf-mappings.ts'
 import { MessageMappings, defaultForm, type ProtobufForm } from './protobuf-values.ts'
 import type { Decoder, Encoder, SchemaLanguage } from './schema-format.ts'
+import { resolveProtobuf } from './stored-values.ts'
 import { PREFIX_BYTES, readMessageIndexes, writeMessageIndexes, writePrefix } from './wire-format.ts'
 
 export interface ProtobufOptions {
@@ -29,6 +30,16 @@ export async function loadProtobuf<T>(
     encoder: (schema, id) => {
       const file = parseFile(protobuf, schema)
       return encoder(protobuf, file, chosenMessage(file, message), id, form)
+    },
+    resolver: (reader) => {
+      const file = parseFile(protobuf, reader)
+      const type = file.root.lookupType(file.prefix + chosenMessage(file, message))
+      const mappings = new MessageMappings(protobuf, form)
+      const emptyOf = (one: Type): unknown => mappings.of(one).read(one.decode(Buffer.alloc(0)))
+      // Without `message`, only the fields of a value tell whether it is the first message of the file.
+      const isKnown = message !== undefined || file.messages.length === 1
+      const fits = (value: unknown): boolean => Object.keys(value ?? {}).every((name) => name in type.fields)
+      return (value) => (isKnown || fits(value) ? resolveProtobuf(type, value, emptyOf) : value)
     },
     decoder: (writer, reader) => {
       const written = parseFile(protobuf, writer)

@@ -1,5 +1,7 @@
-import type { Format, FormatContext } from '@millrace/client'
+import { hash } from 'node:crypto'
+import type { Format, FormatContext, ReaderSchema } from '@millrace/client'
 import { SchemaError } from './errors.ts'
+import { stringifyExactly } from './exact-json.ts'
 import { LoadingCache } from './loading-cache.ts'
 import type { NewSchema, Schema, SchemaReference, Schemas, SchemaType } from './schemas.ts'
 import { framed, SCHEMA_HEADERS, type SchemaKey, schemaKeyOf } from './wire-format.ts'
@@ -42,6 +44,8 @@ export interface SchemaLanguage<T> {
   encoder(schema: Schema, id: number): Encoder<T>
   /** `reader` is the schema that the application expects, if it specified one. */
   decoder(writer: Schema, reader: Schema | null): Decoder<T>
+  /** Returns `resolve` of `ReaderSchema`, in a language that has defaults. */
+  resolver?(reader: Schema): (value: unknown) => unknown
 }
 
 const NAMES: Readonly<Record<SchemaType, string>> = {
@@ -60,6 +64,7 @@ export class SchemaFormat<T> implements Format<T> {
   private readonly type: SchemaType | null
   private readonly options: SchemaFormatOptions
   private readonly loadLanguage: (type: SchemaType) => Promise<SchemaLanguage<T>>
+  private reader: ReaderSchema | undefined
   private readonly encoders = {
     key: new LoadingCache<string, Encoder<T>>(),
     value: new LoadingCache<string, Encoder<T>>(),
@@ -82,6 +87,11 @@ export class SchemaFormat<T> implements Format<T> {
     this.type = type
     this.options = options
     this.loadLanguage = loadLanguage
+  }
+
+  get readerSchema(): ReaderSchema | undefined {
+    const { given } = this
+    return given === null ? undefined : (this.reader ??= this.newReader(given))
   }
 
   prepareEncode(_value: T, context: FormatContext): Promise<void> | undefined {
@@ -116,6 +126,21 @@ export class SchemaFormat<T> implements Format<T> {
     const topics = this.decodersOfTopics[part]
     if (!topics.has(topic)) topics.set(topic, new LoadingCache())
     return topics.get(topic) as LoadingCache<SchemaKey, Decoder<T>>
+  }
+
+  private newReader(given: NewSchema): ReaderSchema {
+    const { schema, references = [] } = given
+    const { dates = true, message = '' } = this.options as { readonly dates?: boolean; readonly message?: string }
+    const text = (typeof schema === 'string' ? schema : stringifyExactly(schema)).replaceAll(/\s/g, '')
+    let resolve: ((value: unknown) => unknown) | undefined
+    return {
+      id: hash('sha256', JSON.stringify([text, references, dates, message]), 'base64url').slice(0, 10),
+      load: async (context) => {
+        const reader = await this.schemas.resolve(given, await this.subjectOfIds(context))
+        resolve ??= (await this.loadLanguage(given.type)).resolver?.(reader)
+      },
+      resolve: (value) => (resolve === undefined ? value : resolve(value)),
+    }
   }
 
   private async newEncoder(context: FormatContext): Promise<Encoder<T>> {

@@ -1,5 +1,5 @@
 export { bytes, streams } from './api/app.ts'
-export type { App, AppOptions, StreamOptions, TableOptions } from './api/app.ts'
+export type { App, AppOptions, NamedTableOptions, StreamOptions, TableOptions } from './api/app.ts'
 export { aggregator, avg, collect, count, max, min, sum } from './api/aggregates.ts'
 export type { Aggregate, Aggregates, Reversible, ReversibleAggregates } from './api/aggregates.ts'
 export type { AsOfOptions, GlobalJoinOptions, StreamJoinOptions, TableJoinOptions } from './api/joins.ts'

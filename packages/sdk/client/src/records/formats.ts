@@ -26,6 +26,18 @@ export interface Format<T> {
   prepareDecode?(bytes: Uint8Array, context: FormatContext): Promise<void> | undefined
   /** The headers in which other producers describe the bytes of a key or value. They would be wrong for new bytes, so a producer with this format drops them. */
   readonly describedBy?: { readonly key: string; readonly value: string }
+  /** The schema to which `decode` resolves all records. Streams uses it for values that it has stored. */
+  readonly readerSchema?: ReaderSchema | undefined
+}
+
+/** Lets a program that stores decoded values follow a change of the schema. */
+export interface ReaderSchema {
+  /** A short string that changes whenever `decode` may return another value for the same bytes. */
+  readonly id: string
+  /** Loads what `resolve` needs. */
+  load(context: FormatContext): Promise<void>
+  /** Adds the fields that a value lacks because it was decoded with an earlier schema. It may mutate the value. */
+  resolve(value: unknown): unknown
 }
 
 export const ENCODER: argument.Validator = {

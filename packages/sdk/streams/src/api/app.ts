@@ -34,6 +34,11 @@ export interface TableOptions<K, V> {
   readonly value?: Format<V>
 }
 
+export interface NamedTableOptions<K, V> extends TableOptions<K, V> {
+  /** The name of the state store. A table with a new name is loaded from its topic again. Default: the topic. */
+  readonly name?: string
+}
+
 export interface StreamOptions<K, V> extends TableOptions<K, V> {
   /** Event time: a function that extracts it from the value, or `arrival` for processing time. Default: the record's timestamp. */
   readonly at?: 'timestamp' | 'arrival' | ((value: V, headers: readonly RecordHeader[]) => Date | number)
@@ -43,6 +48,7 @@ export interface StreamOptions<K, V> extends TableOptions<K, V> {
 const AS_READ = { isRekeyed: false, hasKeyFormat: true }
 const APP = optionNames<AppOptions>({ idle: any })
 const TABLE = optionNames<TableOptions<unknown, unknown>>({ key: any, value: any })
+const NAMED_TABLE = optionNames<NamedTableOptions<unknown, unknown>>({ key: any, value: any, name: any })
 const STREAM = optionNames<StreamOptions<unknown, unknown>>({ key: any, value: any, at: any })
 
 /**
@@ -89,13 +95,13 @@ export class App {
     return new Stream<K | null, V>(this.builder, { ...AS_READ, input, key, value, keyTopic })
   }
 
-  /** The latest value of each key of a topic. Its state store is named after the topic. A tombstone deletes its key. */
-  table<V = Uint8Array, K = string>(topic: string, options: TableOptions<K, V> = {}): Table<K, V> {
-    checkOptions('app.table', TABLE, options)
+  /** The latest value of each key of a topic. A tombstone deletes its key. */
+  table<V = Uint8Array, K = string>(topic: string, options: NamedTableOptions<K, V> = {}): Table<K, V> {
+    checkOptions('app.table', NAMED_TABLE, options)
     const formats = resolveFormats(options)
     const input = this.source(topic, 'table', { ...formats, at: 'timestamp' })
     const origin = { ...AS_READ, ...formats, input, keyTopic: topic }
-    return new Table(this.builder, storedTable(this.builder, origin, { name: topic, topic }))
+    return new Table(this.builder, storedTable(this.builder, origin, { name: options.name ?? topic, topic }))
   }
 
   /** A table of which every worker has all partitions. Use it for small tables that are joined by any key. */

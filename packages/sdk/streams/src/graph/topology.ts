@@ -54,6 +54,12 @@ export function readsTopic({ sources }: SubTopology, topic: string): boolean {
   return sources.some((source) => source.topic === topic)
 }
 
+/** The source of a table that is read from a topic. Other sources can read that topic with other formats. */
+export function tableSource({ steps, sources }: SubTopology, store: string): SourceNode | undefined {
+  const input = steps.find(({ name }) => name === store)?.inputs[0]
+  return sources.find(({ name, role }) => name === input?.node && role === 'table')
+}
+
 /** The names of the stores that interactive queries can read. */
 export function queryableStores({ parts, globals }: Topology): string[] {
   const stores = [...parts, globals].flatMap((subTopology) => subTopology.stores)

@@ -9,6 +9,7 @@ import { type Backlog, readMerged } from './merged-partitions.ts'
 import { restoreCounts, predatesRestore } from './restore-counts.ts'
 import { isTooOld } from './restore.ts'
 import { SUFFIX_SEPARATOR, State } from './state.ts'
+import { tableSchemas } from './table-schemas.ts'
 import { CACHE_BYTES, type TaskDeps } from './task-loop.ts'
 import { backoffMs } from './task-runner.ts'
 import { resolveStateDir } from './task-state.ts'
@@ -202,7 +203,11 @@ export class GlobalTables {
         if (offset === undefined) return true
         return offset >= (earliest[at] ?? 0) && offset <= end && (offset === end || !isTooOld(completeAt, now))
       })
-      const isSame = topicIds[topic] === topicId && !predatesRestore(state.position, restores)
+      // A table is also rebuilt for another reader schema, whose ID is kept with the topic IDs.
+      const ids = { [topic]: topicId, [`${topic}/schema`]: tableSchemas(topology.globals)[topic] ?? '' }
+      const isSame =
+        Object.entries(ids).every(([name, id]) => (topicIds[name] ?? '') === id) &&
+        !predatesRestore(state.position, restores)
       if (!isUsable || !isSame || changelogs[topic] === undefined) {
         this.isLoaded = false
         await this.deps.pauseTasks()
@@ -213,7 +218,7 @@ export class GlobalTables {
         state.position = { ...state.position, offsets: Object.fromEntries(others) }
       }
       // It has no changelog, so a changelog position marks that the table was cleared completely.
-      await state.write([], { changelogs: { [topic]: 0 }, topicIds: { [topic]: topicId }, restores })
+      await state.write([], { changelogs: { [topic]: 0 }, topicIds: ids, restores })
       for (const [at, topicPartition] of topicPartitions.entries()) {
         const offset = state.position.offsets[partitionName(topicPartition)] ?? earliest[at] ?? 0
         found.push({ assignment: { ...topicPartition, from: { offset } }, end: ends[at] ?? 0 })

@@ -1,7 +1,7 @@
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { isEnvironmentError } from '../errors.ts'
 import type { SourceNode } from '../graph/node.ts'
-import type { SubTopology } from '../graph/topology.ts'
+import { type SubTopology, tableSource } from '../graph/topology.ts'
 import { latin1 } from '../task/keys.ts'
 import type { StoreSpec } from '../task/store.ts'
 import type { Progress } from './progress.ts'
@@ -57,7 +57,7 @@ async function* findTombstones(
   { name, keys }: StoreSpec,
   { topic, offset }: { readonly topic: string; readonly offset: number },
 ): AsyncGenerator<ConsumedRecord> {
-  const source = subTopology.sources.find((one) => one.topic === topic)
+  const source = tableSource(subTopology, name)
   if (source === undefined) return
   const context = { topic, part: 'key' } as const
   const present = new Set<string>()

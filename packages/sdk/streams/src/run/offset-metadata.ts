@@ -22,6 +22,8 @@ export interface CommitMetadata {
   readonly isUnchecked?: true
   /** As in `StepContext`. It is missing in the commits of releases that do not record what they emit. */
   readonly adopting?: readonly string[] | undefined
+  /** The entry of the topic in `TableSchemas`. */
+  readonly schema?: string | undefined
   /** The application version. */
   readonly version?: number | undefined
   /** The offset itself, because a tool may set another one and keep the metadata. */

@@ -19,6 +19,8 @@ export interface Progress extends CommittedStartOffsets {
   readonly offsets: readonly InputPosition[]
   readonly times: TaskCommit['times']
   readonly adopting?: TaskCommit['adopting']
+  /** The `TableSchemas` with which the stored rows were read. */
+  readonly schemas?: Readonly<Record<string, string | undefined>>
   /** The IDs of its input topics. */
   readonly topicIds: Readonly<Record<string, string>>
   /** By input topic. */
@@ -41,7 +43,9 @@ export interface Progress extends CommittedStartOffsets {
 export function offsetsToCommit(
   { sources }: SubTopology,
   progress: Pick<Progress, 'offsets' | 'times'> &
-    Partial<Pick<Progress, 'topicIds' | 'startOffsets' | 'unchecked' | 'version' | 'changelogs' | 'adopting'>>,
+    Partial<
+      Pick<Progress, 'topicIds' | 'startOffsets' | 'unchecked' | 'version' | 'changelogs' | 'adopting' | 'schemas'>
+    >,
   at: number,
 ): NewOffset[] {
   const { offsets, times, topicIds = {}, startOffsets, unchecked = [], version } = progress
@@ -50,6 +54,7 @@ export function offsetsToCommit(
     const metadata = encodeMetadata(own, {
       id: topicIds[topic],
       version,
+      schema: progress.schemas?.[topic],
       adopting: progress.adopting,
       offset,
       changelogs: progress.changelogs?.[topic],
@@ -67,7 +72,7 @@ export function committedState(
   partition: number,
   committed: readonly NewOffset[],
   since: History['since'] = {},
-): Pick<Progress, 'times' | 'committed' | 'committedAt' | 'adopting'> & CommittedStartOffsets {
+): Pick<Progress, 'times' | 'committed' | 'committedAt' | 'adopting' | 'schemas'> & CommittedStartOffsets {
   const here = committed.filter((one) => one.partition === partition)
   const own = here.filter((one) => readsTopic(subTopology, one.topic))
   const ats = own.flatMap((one) => readCommitMetadata(one).at ?? [])
@@ -75,6 +80,7 @@ export function committedState(
     ...committedStartOffsets(subTopology, here, since),
     times: Object.fromEntries(own.flatMap((one) => timesOfSources(subTopology, one))),
     adopting: adoptingStores(subTopology, own.length === 0 ? [{}] : own.map(readCommitMetadata), since),
+    schemas: Object.fromEntries(own.map((one) => [one.topic, readCommitMetadata(one).schema])),
     committedAt: ats.length === 0 ? null : Math.max(...ats),
     committed: own.length > 0 ? (own.every(wasSetManually) ? 'set' : 'own') : committed.length > 0 ? 'others' : 'none',
   }

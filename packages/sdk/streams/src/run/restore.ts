@@ -2,7 +2,7 @@ import { MillraceError } from '@millrace/base'
 import type { Client, ConsumedRecord, Consumer } from '@millrace/client'
 import { isEnvironmentError } from '../errors.ts'
 import { DELETE_RETENTION_MS } from '../graph/describe.ts'
-import { changelogTopic, type SubTopology } from '../graph/topology.ts'
+import { changelogTopic, type SubTopology, tableSource } from '../graph/topology.ts'
 import { prepareRecord, readRow } from '../task/source.ts'
 import type { StoreChange, StoreSpec } from '../task/store.ts'
 import { ownTime } from '../task/topic-limits.ts'
@@ -170,10 +170,10 @@ function toChange({ name: store }: StoreSpec): ReadChange {
 
 /** The records of a table's source topic. Those that the task has skipped are skipped again. */
 function tableChange(
-  { sources }: SubTopology,
+  subTopology: SubTopology,
   { name: store, topic = '', keys, value: format }: StoreSpec,
 ): ReadChange {
-  const source = sources.find((one) => one.topic === topic)
+  const source = tableSource(subTopology, store)
   if (source === undefined) throw new Error(`no source reads the table ${topic}`)
   return async (record) => {
     if (record.key === null) return []

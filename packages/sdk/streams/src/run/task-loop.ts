@@ -1,11 +1,10 @@
-import { type Client, type ConsumedRecord, partitionOfKey, type SentRecord } from '@millrace/client'
-import { changelogTopic, type SubTopology, type Topology, writerTasks } from '../graph/topology.ts'
-import { NO_HEADERS } from '../row.ts'
+import type { Client, ConsumedRecord } from '@millrace/client'
+import { type SubTopology, type Topology, writerTasks } from '../graph/topology.ts'
 import { preparation } from '../task/source.ts'
-import { inOrder, type Store, type StoreChange } from '../task/store.ts'
+import type { Store } from '../task/store.ts'
 import type { GracePeriodHistory, OutputRecord, TaskHost } from '../task/task-options.ts'
 import { Task } from '../task/task.ts'
-import { toTimestamp, withAnyTime } from '../task/topic-limits.ts'
+import { CommitRecords } from './commit-records.ts'
 import { CommitWait } from './commit-wait.ts'
 import { Failures } from './failures.ts'
 import type { InputPosition } from './input.ts'
@@ -15,6 +14,7 @@ import type { RunSettings } from './options.ts'
 import type { CommitRecord, Outputs } from './outputs.ts'
 import { offsetsToCommit, type Progress } from './progress.ts'
 import type { State } from './state.ts'
+import { loadReaderSchemas, rereadTables, tableSchemas } from './table-schemas.ts'
 import { type PartitionCounts, countTasks } from './topics.ts'
 import { WrittenTopics } from './written-topics.ts'
 import { nextTurn, type World } from './world.ts'
@@ -84,8 +84,7 @@ export class TaskLoop implements Disposable {
   private readonly written: WrittenTopics
   private readonly markers: MarkerWriter
   private readonly failures: Failures
-  /** By topic: the store whose changelog it is. */
-  private readonly changelogs: ReadonlyMap<string, string>
+  private readonly commitRecords: CommitRecords
   private readonly prepare: ReturnType<typeof preparation>
   private readonly pollMs: number
   private records: CommitRecord[] = []
@@ -95,7 +94,7 @@ export class TaskLoop implements Disposable {
   /** How many more timers and steps of jobs fit into the turn. */
   private workLeft = WORK_PER_TURN
   private committed: string
-  private unchecked: Progress['unchecked']
+  private progress: Progress
   private hasProcessed = false
   /** No timer fires while a commit waits for asynchronous steps, or there might always be another row in them. */
   private isSettling = false
@@ -116,7 +115,7 @@ export class TaskLoop implements Disposable {
       written,
       send: (record) => this.send(record),
     })
-    this.changelogs = new Map(subTopology.stores.map((store) => [changelogTopic(topology.name, store), store.name]))
+    this.commitRecords = new CommitRecords(deps, written)
     this.prepare = preparation(subTopology.sources)
     this.pollMs = subTopology.sinks.some(({ role }) => role === 'repartition') ? REPARTITION_POLL_MS : POLL_INTERVAL_MS
     const writers = writerTasks(topology, subTopology, (writer) => countTasks(writer, deps.counts))
@@ -140,12 +139,13 @@ export class TaskLoop implements Disposable {
     })
     this.inputs = new Inputs(deps, progress.offsets, idleMs / 2)
     this.committed = JSON.stringify([progress.offsets, progress.adopting ?? []])
-    this.unchecked = progress.unchecked
+    this.progress = progress
   }
 
   static async create(deps: LoopDeps): Promise<TaskLoop> {
+    await loadReaderSchemas(deps.topology, deps.subTopology)
     const loop = new TaskLoop(deps)
-    await loop.task.jobs.loaded().catch((error: unknown) => {
+    await loop.load().catch((error: unknown) => {
       loop[Symbol.dispose]()
       throw error
     })
@@ -167,7 +167,7 @@ export class TaskLoop implements Disposable {
       this.hasProcessed = true
       if (this.isDue || this.task.pending.isFull) await this.commit()
     }
-    this.unchecked = []
+    this.progress = { ...this.progress, unchecked: [] }
     return true
   }
 
@@ -205,6 +205,21 @@ export class TaskLoop implements Disposable {
   /** Counters of the steps, such as `late`, by step. */
   get stepCounts(): Readonly<Record<string, Readonly<Record<string, number>>>> {
     return this.task.counters()
+  }
+
+  private async load(): Promise<void> {
+    const { deps, task } = this
+    await task.jobs.loaded()
+    let hasReread = false
+    for await (const _ of rereadTables(deps, (name) => task.store(name))) {
+      hasReread = true
+      if (this.isDue) await this.commit()
+    }
+    this.progress = { ...this.progress, schemas: tableSchemas(deps.subTopology) }
+    if (!hasReread) return
+    // The new schemas are committed even if no row has changed.
+    this.committed = ''
+    await this.commit()
   }
 
   /** Gives a turn to jobs and timers. */
@@ -291,14 +306,14 @@ export class TaskLoop implements Disposable {
     const { records } = this
     this.records = []
     this.bytes = 0
-    const progress = { ...deps.progress, unchecked: this.unchecked, offsets, times, adopting }
+    const progress = { ...this.progress, offsets, times, adopting }
     const sent = await deps.outputs.commit({
       records,
-      changes: this.changelogRecords(changes),
+      changes: this.commitRecords.ofChanges(changes, this.wallClock),
       offsets: offsetsToCommit(deps.subTopology, progress, completeAt),
     })
     const byTopic = Object.fromEntries(offsets.map(({ topic, offset }) => [topic, offset]))
-    const changelogs = this.changelogPositions(sent)
+    const changelogs = this.commitRecords.changelogPositions(sent)
     await deps.state.write(changes, { offsets: byTopic, changelogs, completeAt })
     task.written()
     this.written.committed()
@@ -326,29 +341,6 @@ export class TaskLoop implements Disposable {
     // The wait may have consumed the notice of a record.
     if (hasWaited) this.inputs.changed()
     await pending.settled()
-  }
-
-  /** In groups, as in `Commit`. */
-  private changelogRecords(changes: readonly StoreChange[]): CommitRecord[][] {
-    const topics = new Map(Array.from(this.changelogs, ([topic, store]) => [store, topic]))
-    const { partition } = this.deps
-    const now = this.wallClock
-    const recordsOf = ({ store, key, value, timestamp }: StoreChange): CommitRecord[] => {
-      const topic = topics.get(store)
-      if (topic === undefined) return []
-      const record = { topic, partition, key, value, headers: NO_HEADERS, timestamp: toTimestamp(timestamp) }
-      return [withAnyTime(record, this.written.limits(topic), now)]
-    }
-    return inOrder(changes).map((group) => group.flatMap(recordsOf))
-  }
-
-  private changelogPositions(sent: readonly SentRecord[]): Record<string, number> {
-    const positions: Record<string, number> = {}
-    for (const { topic, offset } of sent) {
-      const store = this.changelogs.get(topic)
-      if (store !== undefined) positions[store] = Math.max(positions[store] ?? 0, offset + 1)
-    }
-    return positions
   }
 
   /** Purges a repartition topic up to the committed offsets. It has no other consumers, and retains its records until they are deleted. */
@@ -386,9 +378,8 @@ export class TaskLoop implements Disposable {
     }
   }
 
-  private send({ timestamp, partitionKey, ...record }: OutputRecord): void {
-    const chosen = partitionKey && { partition: partitionOfKey(partitionKey, this.deps.counts.get(record.topic) ?? 1) }
-    this.records.push({ ...record, ...chosen, timestamp: toTimestamp(timestamp) })
+  private send(record: OutputRecord): void {
+    this.records.push(this.commitRecords.ofResult(record))
     this.bytes += record.value?.length ?? 0
   }
 }

@@ -4,10 +4,20 @@ import { isEnvironmentError } from '../errors.ts'
 
 /**
  * The format for values in the state, which is read and written synchronously. Formats that load something first, such as the schemas of a registry,
- * cannot do that. Their values are stored as JSON.
+ * cannot do that. Their values are stored as JSON, and resolved to today's schema when they are read.
  */
 export function forState<T>(format: Format<T>): Format<T> {
-  return format.prepareEncode === undefined && format.prepareDecode === undefined ? format : (extendedJson as Format<T>)
+  if (format.prepareEncode === undefined && format.prepareDecode === undefined) return format
+  const { readerSchema } = format
+  if (readerSchema === undefined) return extendedJson as Format<T>
+  return {
+    ...extendedJson,
+    readerSchema,
+    decode(bytes, { part }) {
+      const value = extendedJson.decode(bytes)
+      return (part === 'key' ? value : readerSchema.resolve(value)) as T
+    },
+  }
 }
 
 /** The bytes before JSON in a repartition topic. Formats of a schema registry begin with a zero. */
@@ -22,6 +32,7 @@ export function forRepartition<T>(format: Format<T>): Format<T> {
   let hasSchema = true
   const isJson = (bytes: Uint8Array): boolean => JSON_MARK.equals(bytes.subarray(0, JSON_MARK.length))
   return {
+    readerSchema: format.readerSchema,
     encode: (value, context) =>
       hasSchema ? format.encode(value, context) : Buffer.concat([JSON_MARK, extendedJson.encode(value)]),
     decode: (bytes, context) =>

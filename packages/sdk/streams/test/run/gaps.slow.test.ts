@@ -89,14 +89,14 @@ it('a table loses the values of its old topic if the offset in the new one was s
   expect(await results(cluster, next, 2)).toEqual(['"Ada"', '"nobody"'])
 })
 
-it('refuses to aggregate the groups of a table whose topic a version before the last one has read', async () => {
+it('aggregates all groups of a table whose topic a version before the last one has read', async () => {
   await using cluster = await startCluster({ topics: { users: { records: [order] }, orders: {} } })
   const stateDir = await stateFolder()
-  const start = (declare: (app: App) => void): Promise<Worker> => {
+  const start = (declare: (app: App) => void, dropState: string[] = []): Promise<Worker> => {
     const app = streams('shop')
     app.stream('orders').to('copies')
     declare(app)
-    return startWorker(cluster, app, { stateDir })
+    return startWorker(cluster, app, { stateDir, dropState })
   }
   const counting = (name: string) => (app: App) =>
     app
@@ -110,8 +110,14 @@ it('refuses to aggregate the groups of a table whose topic a version before the 
   const without = streams('shop')
   without.stream('orders').to('copies')
   await (await startWorker(cluster, without, { stateDir, dropState: ['users', 'all'] })).close()
-  await expect(start(counting('other'))).rejects.toThrow('would lack the values that the table users has had')
   await using back = await start(counting('all'))
   await cluster.send('users', [{ key: 'bob', value: '1' }])
   expect(await results(cluster, back, 2)).toEqual(['{"n":1}', '{"n":2}'])
+  await back.close()
+  await using renamed = await start(counting('other'), ['all'])
+  expect((await results(cluster, renamed, 4)).slice(2)).toEqual(['{"n":1}', '{"n":2}'])
+  await cluster.send('users', [{ key: 'bob', value: null }])
+  expect((await results(cluster, renamed, 5)).at(-1)).toBe('{"n":1}')
+  await renamed.close()
+  await expect(start(counting('all'), ['other'])).rejects.toThrow('all has the name of a dropped step')
 })

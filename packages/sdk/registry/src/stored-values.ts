@@ -1,0 +1,58 @@
+// Completes values that were decoded with an earlier schema. Fields that the schema no longer has are kept.
+import type { Type, types } from 'avsc'
+import type { Type as Message } from 'protobufjs'
+import type { RecordField } from './avro-records.ts'
+
+type Fields = Record<string, unknown>
+
+function isPlain(value: unknown): value is Fields {
+  return typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype
+}
+
+function mapValues(object: Fields, change: (value: unknown, name: string) => unknown): Fields {
+  return Object.fromEntries(Object.entries(object).map(([name, value]) => [name, change(value, name)]))
+}
+
+/** Applies the defaults and aliases of an Avro type. */
+export function resolveAvro(type: Type, value: unknown): unknown {
+  if (type.typeName.startsWith('union:')) return resolveUnion(type as types.UnwrappedUnionType, value)
+  if (type.typeName === 'array' && Array.isArray(value))
+    return value.map((item) => resolveAvro((type as types.ArrayType).itemsType, item))
+  if (!isPlain(value)) return value
+  if (type.typeName === 'map')
+    return mapValues(value, (item) => resolveAvro((type as types.MapType).valuesType as Type, item))
+  const { fields = [] } = type as { readonly fields?: readonly RecordField[] }
+  const others = { ...value }
+  const resolved = fields.flatMap((field) => {
+    const name = [field.name, ...field.aliases].find((one) => Object.hasOwn(value, one))
+    Reflect.deleteProperty(others, name ?? field.name)
+    const found = name === undefined ? field.defaultValue() : resolveAvro(field.type, value[name])
+    return found === undefined ? [] : [[field.name, found] as const]
+  })
+  return { ...Object.fromEntries(resolved), ...others }
+}
+
+function resolveUnion({ typeName, types: branches }: types.UnwrappedUnionType, value: unknown): unknown {
+  const resolve = (item: unknown, fits: (branch: Type) => boolean): unknown => {
+    const branch = branches.find(fits)
+    return branch === undefined ? item : resolveAvro(branch, item)
+  }
+  if (typeName === 'union:wrapped' && isPlain(value))
+    return mapValues(value, (item, name) => resolve(item, ({ branchName }) => branchName === name))
+  const kinds = Array.isArray(value) ? ['array'] : ['record', 'error', 'map']
+  return resolve(value, (branch) => kinds.includes(branch.typeName))
+}
+
+/** Applies the defaults of a Protobuf message. `emptyOf` decodes a message that has no fields set. */
+export function resolveProtobuf(type: Message, value: unknown, emptyOf: (type: Message) => unknown): unknown {
+  const empty = isPlain(value) && !type.fullName.startsWith('.google.protobuf.') ? emptyOf(type) : null
+  if (!isPlain(value) || !isPlain(empty)) return value
+  return mapValues({ ...empty, ...value }, (item, name) => {
+    const field = type.fieldsArray.find((one) => one.name === name)?.resolve()
+    const inner = field?.resolvedType
+    if (!inner || !('fieldsArray' in inner)) return item
+    const resolve = (one: unknown): unknown => resolveProtobuf(inner, one, emptyOf)
+    if (Array.isArray(item)) return item.map(resolve)
+    return field.map && isPlain(item) ? mapValues(item, resolve) : resolve(item)
+  })
+}
