@@ -1,4 +1,4 @@
-import type { Format, PlainFormat, RecordHeader } from '@millrace/client'
+import type { Format, RecordHeader } from '@millrace/client'
 import { text } from '@millrace/client'
 import { any, checkOptions, optionNames } from '../arguments.ts'
 import { type Duration, positiveMs } from '../duration.ts'
@@ -12,12 +12,10 @@ import { PROCESS } from '../run/process-world.ts'
 import { startWorker, type Worker } from '../run/worker.ts'
 import { merge } from '../steps/stateless.ts'
 import { readStore, storeTable } from '../steps/tables.ts'
+import { bytes } from '../task/as-read.ts'
 import { Builder } from './builder.ts'
 import { Stream, GlobalTable, Table } from './stream.ts'
 import { storedTable, tableStore } from './table-steps.ts'
-
-/** The format for raw keys or values. */
-export const bytes: PlainFormat<Uint8Array> = { encode: (value) => value, decode: (value) => value }
 
 export interface AppOptions {
   /**

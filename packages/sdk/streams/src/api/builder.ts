@@ -3,6 +3,7 @@ import { type Format, text } from '@millrace/client'
 import type { Input, Node, Settings, SinkNode, StepNode, OperatorFactory } from '../graph/node.ts'
 import { repartitionTopic, storesOf } from '../graph/topology.ts'
 import type { TableReader } from '../steps/tables.ts'
+import { bytes, JSON_FORMAT } from '../task/as-read.ts'
 import { forRepartition, keysOfTopic } from '../task/state-format.ts'
 import type { StoreSpec } from '../task/store.ts'
 
@@ -156,7 +157,7 @@ export class Builder {
       key: origin.keyTopic === undefined ? key : keysOfTopic(key, origin.keyTopic),
       value,
       ...(partitions === undefined ? {} : { partitions }),
-      ...(partitionOf === undefined ? {} : { partitionOf }),
+      ...(partitionOf === undefined ? { keyFormat: formatKind(key) } : { partitionOf }),
       ...(fallback === undefined ? {} : { fallback }),
     })
     const source = this.add({
@@ -172,6 +173,13 @@ export class Builder {
     this.delays.set(source.node, this.delayMs(input))
     return { ...origin, input: source, isRekeyed: false }
   }
+}
+
+function formatKind(format: Format<unknown>): string {
+  if (format === text) return 'text'
+  if (format === bytes) return 'bytes'
+  if (format === JSON_FORMAT) return 'json'
+  return format.prepareEncode === undefined ? 'custom' : `schema ${format.readerSchema?.id ?? 'of the topic'}`
 }
 
 interface RepartitionOptions<K> extends Pick<SinkNode, 'partitions' | 'partitionOf' | 'fallback'> {

@@ -10,6 +10,10 @@ export interface Description {
   readonly earlier?: Readonly<Record<string, number>>
   /** Whether object keys are equal regardless of field order. Missing if the application was first started by a release without this feature. */
   readonly hasSortedKeys?: boolean
+  /** The repartition topics in which the field order of a key decides its partition. Only a stored description has them. */
+  readonly unsortedTopics?: readonly string[]
+  /** The kind of the keys in each repartition topic: `text`, `json`, `bytes`, `custom`, or `schema` with an ID. */
+  readonly keyFormats?: Readonly<Record<string, string>>
   readonly parts: readonly SubTopologyDescription[]
   readonly globalTables: readonly string[]
   readonly internalTopics: readonly InternalTopic[]
@@ -79,10 +83,15 @@ const CHANGELOG = {
 }
 
 export function describe(topology: Topology): Description {
-  const { name, parts, globals, hasSortedKeys } = topology
+  const { name, parts, globals, hasSortedKeys, unsortedTopics } = topology
+  const formats = parts
+    .flatMap(({ sinks }) => sinks)
+    .flatMap(({ topic, keyFormat }) => (keyFormat === undefined ? [] : [[topic, keyFormat] as const]))
   return {
     application: name,
     ...(hasSortedKeys === undefined ? {} : { hasSortedKeys }),
+    ...(unsortedTopics === undefined ? {} : { unsortedTopics }),
+    ...(formats.length === 0 ? {} : { keyFormats: Object.fromEntries(formats) }),
     parts: parts.map(({ id, name: named, nodes }) => ({
       id,
       ...(named === undefined ? {} : { name: named }),

@@ -45,7 +45,10 @@ export function compareTopologies(before: Description, after: Description): Topo
       losesState.push({ step: name, why: `the application was named ${before.application}` })
     else if (kept === undefined) losesState.push({ step: name, why: 'the step no longer exists' })
     else {
-      const why = otherStructure(step, kept) ?? otherInput([old, step], [next, kept])
+      const why =
+        otherStructure(step, kept) ??
+        otherInput([old, step], [next, kept]) ??
+        otherKeys(before, after, next.sourceTopics(kept).flat())
       if (why !== null) losesState.push({ step: name, why })
       else if (stepSignature(old, step) !== stepSignature(next, kept)) changed.push(name)
     }
@@ -77,6 +80,16 @@ function otherStructure(before: NodeDescription, after: NodeDescription): string
     return `it had the aggregates ${before.kinds} and has ${after.kinds} now`
   const lost = before.stores.filter((store) => !after.stores.includes(store))
   return lost.length === 0 ? null : `it no longer has ${lost.join(', ')}`
+}
+
+/** Keys in another format have other bytes, and so other partitions and entries. A custom format cannot be compared. */
+function otherKeys(before: Description, after: Description, topics: readonly string[]): string | null {
+  for (const topic of topics) {
+    const [old = 'custom', next = 'custom'] = [before.keyFormats?.[topic], after.keyFormats?.[topic]]
+    if (old !== next && old !== 'custom' && next !== 'custom')
+      return `its keys had the format ${old} and have ${next} now`
+  }
+  return null
 }
 
 type StepIn = readonly [Lineage, NodeDescription]

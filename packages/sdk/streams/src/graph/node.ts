@@ -49,6 +49,8 @@ export interface SinkNode {
   readonly inputs: readonly [Input]
   readonly key: Format<unknown>
   readonly value: Format<unknown>
+  /** The kind of its keys, as in `keyFormats` of `Description`. */
+  readonly keyFormat?: string | undefined
   /** The partition count of an internal topic. Default: that of its source. */
   readonly partitions?: number
   /** The partition for a row with this key. If it is missing or returns undefined, the key's bytes determine the partition. */

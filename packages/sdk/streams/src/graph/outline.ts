@@ -8,7 +8,7 @@ import { buildTopology, type Topology } from './topology.ts'
 const FORMATS = { key: text, value: text } as Pick<SourceNode, 'key' | 'value'>
 
 /** Rebuilds a topology from its description, without functions and formats. It can be checked, but not run. */
-export function buildOutline({ application, parts, globalTables, internalTopics }: Description): Topology {
+export function buildOutline({ application, parts, globalTables, internalTopics, keyFormats }: Description): Topology {
   const internal = new Map(internalTopics.map((topic) => [topic.name, topic]))
   const listed = new Set(parts.flatMap(({ nodes }) => nodes.flatMap(({ stores }) => stores)))
   const changelogs = internalTopics.filter(({ kind }) => kind === 'changelog')
@@ -32,6 +32,7 @@ export function buildOutline({ application, parts, globalTables, internalTopics 
       kind: 'sink',
       role: role ?? 'topic',
       inputs: [input],
+      keyFormat: role && keyFormats?.[topic],
       ...(partitions === undefined ? {} : { partitions }),
     }
   }

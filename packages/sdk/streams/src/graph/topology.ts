@@ -28,6 +28,8 @@ export interface Topology {
   readonly globals: SubTopology
   /** Whether object keys are equal regardless of field order. */
   readonly hasSortedKeys?: boolean
+  /** The repartition topics that are partitioned by the bytes of their keys nevertheless. */
+  readonly unsortedTopics?: readonly string[]
 }
 
 /**

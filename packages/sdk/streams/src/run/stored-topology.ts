@@ -23,6 +23,7 @@ import {
 import type { Topology } from '../graph/topology.ts'
 import { readMarker } from '../task/event-time.ts'
 import { withSortedKeys } from '../task/sorted-keys.ts'
+import { findMovedKeys } from './moved-keys.ts'
 import { findLastActiveVersion, readCommitMetadata, wasSetManually } from './offset-metadata.ts'
 import { createTopics, findTopics } from './topics.ts'
 
@@ -121,9 +122,11 @@ export async function compareWithStored(client: Client, given: Topology): Promis
   const stored = await storedVersion(client, given.name)
   const before = stored?.description
   const isSorted = before === undefined || before.hasSortedKeys === true
-  const topology = withNames(isSorted ? withSortedKeys(given) : given, before)
+  const topology = withNames(isSorted ? withSortedKeys(given, before) : given, before)
   const description = withGracePeriods(describe(topology), before)
-  const isSame = JSON.stringify(before?.parts) === JSON.stringify(description.parts)
+  const isSame =
+    JSON.stringify(before?.parts) === JSON.stringify(description.parts) &&
+    compareTopologies(before ?? description, description).losesState.length === 0
   if (before !== undefined && !isSame) await checkOffsetsVisible(client, before)
   return { stored, topology, description, isSame }
 }
@@ -160,6 +163,7 @@ export async function startupIncompatibilities(
     isAdopting: (topics) =>
       commits.some((one) => topics.includes(one.topic) && readCommitMetadata(one).adopting?.length !== 0),
   })
+  if (refusals.length === 0) refusals.push(...(await findMovedKeys(client, stored.description, description)))
   if (refusals.length > 0) return refusals
   const topics = abandonedTopics(stored.description, description)
   const mayGetMore = topics.length > 0 && (await isRunning(client, application))

@@ -1,5 +1,8 @@
 import { type Format, type FormatContext, json, type PlainFormat } from '@millrace/client'
 
+/** The format for raw keys or values. */
+export const bytes: PlainFormat<Uint8Array> = { encode: (value) => value, decode: (value) => value }
+
 /** `json()` returns the same object each time, by which values that are JSON are recognised. */
 export const JSON_FORMAT: PlainFormat<unknown> = json()
 
@@ -12,9 +15,9 @@ export function encodeAsRead(
   format: Format<unknown>,
   { read, context }: { readonly read: Uint8Array | null; readonly context: FormatContext },
 ): Uint8Array {
-  const bytes = format.encode(value, context)
-  if (read === null || format !== JSON_FORMAT || Buffer.compare(bytes, read) === 0) return bytes
+  const encoded = format.encode(value, context)
+  if (read === null || format !== JSON_FORMAT || Buffer.compare(encoded, read) === 0) return encoded
   const unchanged = format.encode(format.decode(read, context), context)
   // A copy, because the record is a part of a batch, which would stay in memory with it.
-  return Buffer.compare(bytes, unchanged) === 0 ? Buffer.from(read) : bytes
+  return Buffer.compare(encoded, unchanged) === 0 ? Buffer.from(read) : encoded
 }
