@@ -6,10 +6,11 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { pathToFileURL } from 'node:url'
 import type { Logger } from '@millrace/base'
-import { connectionOptions, json } from '@millrace/client'
+import { connectionOptions, json, text } from '@millrace/client'
 import * as streams from '@millrace/streams'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { clusterForUpgrades, runUpgrades } from '../../packages/sdk/streams/test/model/upgrades/upgrades.ts'
 import { FIRST_RELEASE, releasedCheckout, releasedPath, releases } from '../src/harness/cluster/released-program.ts'
 import {
   AFTER,
@@ -277,4 +278,13 @@ describe.each(tested)('streams of release %s', async (release) => {
     await expectAllResults('saved')
     expect(logged).toContain('saved/saved-events-0: downloading state from a snapshot')
   })
+})
+
+it.each([1, 2, 3])('tables of the last release follow random upgrades (seed %d)', async (seed) => {
+  const last = tested.at(-1) as (typeof tested)[number]
+  const checkout = await releasedCheckout(last)
+  const library = await libraryIn((path) => join(checkout, releasedPath(last, path)))
+  await using own = await clusterForUpgrades()
+  const { story, faults } = await runUpgrades(own, seed, { release: { ...library, text } })
+  expect(faults.length === 0 ? [] : [...story, ...faults]).toEqual([])
 })

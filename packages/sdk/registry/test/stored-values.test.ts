@@ -5,14 +5,15 @@ import { FakeRegistry } from './fake-registry.ts'
 
 const CONTEXT = { topic: 'orders', part: 'value' } as const
 
-async function expectResolved(old: Format<unknown>, next: Format<unknown>, value: unknown): Promise<void> {
+/** Returns a value that `old` has written, as `next` gets it from the state and from the topic. */
+async function readBoth(old: Format<unknown>, next: Format<unknown>, value: unknown): Promise<unknown[]> {
   await old.prepareEncode?.(value, CONTEXT)
   const bytes = old.encode(value, CONTEXT)
   for (const format of [old, next]) await format.prepareDecode?.(bytes, CONTEXT)
   await next.readerSchema?.load(CONTEXT)
   expect(next.readerSchema?.id).not.toBe(old.readerSchema?.id)
   expect(next.decode(bytes, CONTEXT)).not.toEqual(old.decode(bytes, CONTEXT))
-  expect(next.readerSchema?.resolve(old.decode(bytes, CONTEXT))).toEqual(next.decode(bytes, CONTEXT))
+  return [next.readerSchema?.resolve(old.decode(bytes, CONTEXT)), next.decode(bytes, CONTEXT)]
 }
 
 it('a stored Avro value gets the defaults and aliases of a new schema, at any depth', async () => {
@@ -24,11 +25,12 @@ it('a stored Avro value gets the defaults and aliases of a new schema, at any de
     ]
     return schemaRegistry({ url: server.url }).avro<unknown>({ schema: { type: 'record', name: 'Order', fields } })
   }
-  await expectResolved(
+  const [stored, read] = await readBoth(
     format({ name: 'cost', type: 'int' }),
     format({ name: 'price', aliases: ['cost'], type: 'long' }, { name: 'fee', type: 'int', default: 3 }),
     { first: { cost: 1 }, all: { tea: [{ cost: 2 }] } },
   )
+  expect(stored).toEqual(read)
 })
 
 it('a stored Protobuf value gets the defaults of a new schema, at any depth', async () => {
@@ -37,5 +39,8 @@ it('a stored Protobuf value gets the defaults of a new schema, at any depth', as
     schemaRegistry({ url: server.url }).protobuf({
       schema: `syntax = "proto3"; message Order { message Item { int32 price = 1; ${more} } repeated Item items = 1; ${more} }`,
     })
-  await expectResolved(format(''), format('int32 fee = 2; repeated string tags = 3;'), { items: [{ price: 1 }] })
+  const [stored, read] = await readBoth(format(''), format('int32 fee = 2; repeated string tags = 3;'), {
+    items: [{ price: 1 }],
+  })
+  expect(stored).toEqual(read)
 })

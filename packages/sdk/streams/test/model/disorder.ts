@@ -1,7 +1,7 @@
 // Records that are late or far ahead, and versions that change what a step does. Which late records count depends on when a task runs, so plain code
 // cannot compute the results. They are checked for the properties of docs/internals/streams-time.md instead.
 import { json } from '@millrace/client'
-import { collect, type Stream, streams, type WindowOptions } from '@millrace/streams'
+import { collect, type Stream, streams, testDriver, type WindowOptions } from '@millrace/streams'
 import { HOUR, START, without } from './cases.ts'
 import { Random } from './random.ts'
 import { randomWindow } from './windows.ts'
@@ -194,12 +194,50 @@ function comparable({ window, versions, arrivals, punctual }: Scenario, results:
   })
 }
 
+/** An old record expires no state of `process` or `toTable`, and a join calls no record unmatched that had its match. */
+function* oldRecordFaults({ arrivals, punctual }: Scenario): Generator<string> {
+  const app = streams('old')
+  const read = (topic: string) => app.stream(topic, { value: json<number>(), at: eventTime })
+  const [ttl] = TTLS
+  const input = read('in')
+  const fresh = input.process('fresh', {
+    state: { last: { format: json<number>(), ttl } },
+    *onRecord(id, { state }) {
+      if (state.last.get() === undefined) yield id
+      state.last.set(id)
+    },
+  })
+  fresh.to('process')
+  const table = input.toTable('latest', { ttl })
+  read('copies')
+    .join('found', table, { kind: 'left' }, (id, last) => (last === null ? id : -1))
+    .to('toTable')
+  const options = { within: MINUTE, kind: 'left' } as const
+  input.join('paired', read('matches'), options, (id, match) => (match === null ? id : -1)).to('unmatched')
+  const driver = testDriver(app, { now: START })
+  const all = arrivals.filter(({ at, timestamp }) => timestamp <= at)
+  for (const { at, key, value, timestamp } of all) {
+    driver.advance(at - driver.now)
+    const headers = [{ key: 'at', value: Buffer.from(`${timestamp}`) }]
+    for (const topic of ['copies', 'matches', 'in']) driver.topic(topic).send({ key, value, headers })
+  }
+  for (const step of ['process', 'toTable'])
+    for (const id of driver.topic<number>(step).readValues()) {
+      const { key, at = 0 } = arrivals[id ?? -1] ?? {}
+      const isRecent = (one: Arrival): boolean => one.key === key && one.at < at && one.timestamp + ttl > at
+      if (punctual.includes(id ?? -1) && all.some(isRecent)) yield `the state of ${step} expires early: ${id}`
+    }
+  for (const id of driver.topic('unmatched').readValues())
+    if (id !== -1) yield `a record lacks its match: ${String(id)}`
+}
+
 /** The properties that the scenario of a seed violates; empty if there are none. */
 export function disorderFaults(seed: number): string[] {
   const scenario = disorderScenario(seed)
   const runs = { steady: run(scenario, []), restarted: run(scenario, scenario.restarts) }
   const [steady, restarted] = [comparable(scenario, runs.steady), comparable(scenario, runs.restarted)]
   return [
+    ...oldRecordFaults(scenario),
     ...Object.entries(runs).flatMap(([how, results]) => {
       const { windows = [], ttl = [] } = Object.groupBy(results, ({ step }) => (step === 'ttl' ? step : 'windows'))
       const faults = [

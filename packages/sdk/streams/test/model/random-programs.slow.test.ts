@@ -4,7 +4,8 @@ import { backlogFaults } from './backlogs.ts'
 import { caseOf, faultsOf, timeCase } from './cases.ts'
 import { disorderFaults } from './disorder.ts'
 import { faultsOnCluster } from './on-cluster.ts'
-import { incompleteWindows } from './repeats.ts'
+import { foreignKeyFaults, incompleteWindows } from './repeats.ts'
+import { stragglerFaults } from './stragglers.ts'
 
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: 12 * inject('depth') }, (_, at) => FIRST + at)
@@ -60,4 +61,13 @@ it(`a worker never stops for a record that it may skip (MILLRACE_SEED=${FIRST})`
 
 it(`records that come again after a crash replace no result by a smaller one (MILLRACE_SEED=${FIRST})`, () => {
   for (const seed of SEEDS) expect({ seed, incomplete: incompleteWindows(seed) }).toMatchObject({ incomplete: [] })
+})
+
+it(`a foreign-key join pauses in a fan-out, and survives partial commits (MILLRACE_SEED=${FIRST})`, () => {
+  for (const seed of SEEDS) expect({ seed, faults: foreignKeyFaults(seed) }).toMatchObject({ faults: [] })
+})
+
+it(`one slow call does not idle the other slots (MILLRACE_SEED=${FIRST})`, async () => {
+  for (const seed of SEEDS.slice(0, 3))
+    expect({ seed, faults: await stragglerFaults(seed) }).toMatchObject({ faults: [] })
 })

@@ -1,9 +1,11 @@
+import { json } from '@millrace/client'
 import { streams } from '@millrace/streams'
 import { arrivalsOf, HOUR, resultsOf, START } from './cases.ts'
 import { aggregates, Flows } from './flows.ts'
+import { tableOf, type Value } from './items.ts'
 import { Random } from './random.ts'
 import { randomWindow } from './windows.ts'
-import { World } from './world.ts'
+import { type Arrival, type Disturbance, WORK_PER_CALL, World } from './world.ts'
 
 interface Result {
   readonly start: number
@@ -58,4 +60,42 @@ export function incompleteWindows(seed: number): string[] {
     const found = last.get(`${key} ${start} ${until}`) ?? 0
     return found >= n ? [] : [`${text}.window(${window.text}): ${key} ${start} ${until} has ${found} of ${n} records`]
   })
+}
+
+/**
+ * Many rows refer to few, and crashes interrupt the fan-outs. With `atLeastOnce` they also leave partial commits. The
+ * last result of each row must be right nevertheless, and no call may do a whole fan-out.
+ */
+export function foreignKeyFaults(seed: number): string[] {
+  const random = new Random(seed)
+  const app = streams('model')
+  const table = (topic: string) => app.table(topic, { value: json<Value>() })
+  table('left')
+    .join('joined', table('right'), { key: ({ u }) => u }, (a, b) => ({ u: a.u, x: b.x }))
+    .to('out')
+  const arrivals: Arrival[] = []
+  const disturbances: Disturbance[] = []
+  let at = START
+  const write = (topic: string, key: string): void => {
+    const value = random.chance(0.1) ? null : { u: random.pick(['a', 'a', 'd']), x: arrivals.length }
+    arrivals.push({ at, topic, key, value, timestamp: at })
+  }
+  for (let round = 0; round < 8; round++, at += 20_000) {
+    if (round % 2 === 1) for (const key of ['a', 'd']) write('right', key)
+    else for (let left = 25; left > 0; left--) write('left', `k${random.int(0, 50)}`)
+    const from = at + random.int(1, 250)
+    disturbances.push({ kind: 'crash', worker: 'all', from, to: from + 150 })
+  }
+  const run = { topology: app.topology(), arrivals, disturbances, from: START, to: at + HOUR, idleMs: app.idleMs }
+  const outcome = new World({ ...run, random, mayRepeat: random.chance(0.7) }).live()
+  const last = new Map(resultsOf(outcome).map(({ key, value }) => [key ?? '', value as Value | null]))
+  const [left, right] = [tableOf(arrivals, 'left'), tableOf(arrivals, 'right')]
+  const wrong = [...new Set([...left.keys(), ...last.keys()])].filter(
+    (key) => last.get(key)?.x !== right.get(left.get(key)?.value.u ?? '')?.value.x,
+  )
+  return [
+    ...outcome.failed,
+    ...wrong.map((key) => `the result of ${key} is wrong`),
+    ...(outcome.largestCall > 2 * WORK_PER_CALL ? [`one call writes ${outcome.largestCall} records`] : []),
+  ]
 }

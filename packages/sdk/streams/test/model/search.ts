@@ -6,7 +6,9 @@ import { backlogFaults } from './backlogs.ts'
 import { caseOf, faultsOf, shrunk, timeCase } from './cases.ts'
 import { disorderFaults } from './disorder.ts'
 import { faultsOnCluster } from './on-cluster.ts'
-import { incompleteWindows } from './repeats.ts'
+import { foreignKeyFaults, incompleteWindows } from './repeats.ts'
+import { timerFaults } from './timers.ts'
+import { clusterForUpgrades, runUpgrades } from './upgrades/upgrades.ts'
 
 const { values: options } = parseArgs({
   options: { seed: { type: 'string' }, seconds: { type: 'string', default: '60' } },
@@ -45,6 +47,9 @@ do {
     const faults = await faultsOnCluster(cluster, seed)
     await cluster[Symbol.asyncDispose]()
     if (faults.length > 0) report(seed, ', on a cluster:', faults)
+    await using other = await clusterForUpgrades()
+    const upgrades = await runUpgrades(other, seed)
+    if (upgrades.faults.length > 0) report(seed, ', with upgrades:', [...upgrades.story, ...upgrades.faults])
   }
   const disorder = disorderFaults(seed)
   if (disorder.length > 0) report(seed, ', with records out of order:', disorder)
@@ -52,6 +57,8 @@ do {
   if (backlog.length > 0) report(seed, ', with a backlog:', backlog)
   const incomplete = incompleteWindows(seed)
   if (incomplete.length > 0) report(seed, ', atLeastOnce:', incomplete)
+  const interrupted = [...foreignKeyFaults(seed), ...(await timerFaults(seed))]
+  if (interrupted.length > 0) report(seed, ', with interrupted jobs:', interrupted)
   seed++
 } while (options.seed === undefined && performance.now() < until)
 process.stdout.write(`${seed - first} programs have the same results whenever they run\n`)

@@ -1,5 +1,6 @@
 // A cluster and its workers in memory, on a clock of its own. It runs the real `Task` of each partition as `run/task-loop.ts` does: records become visible
 // with a commit, a task that was stopped finds what came meanwhile, and begins with what it has committed.
+import { getOrInsert } from '@millrace/base'
 import type { ConsumedRecord, RecordHeader } from '@millrace/client'
 import { json, partitionOfKey, text } from '@millrace/client'
 import { type Duration, durationMs } from '../../src/duration.ts'
@@ -14,6 +15,8 @@ import type { Random } from './random.ts'
 
 export const PARTITIONS = 2
 const COMMIT_MS = 100
+/** A call into a task pauses after this many timers or steps of a job. */
+export const WORK_PER_CALL = 8
 /** Some hundred are usual. */
 const MAX_ROUNDS = 5000
 
@@ -75,6 +78,8 @@ export interface Outcome {
   readonly out: readonly Written[]
   /** The errors of steps, and of commits that would stop a worker. */
   readonly failed: readonly string[]
+  /** The most records that one call into a task has written. */
+  readonly largestCall: number
 }
 
 export interface Run {
@@ -105,6 +110,8 @@ export class World {
   private readonly former: Running[] = []
   private readonly gracePeriods: Record<string, number[]> = {}
   private readonly failed: string[] = []
+  private workLeft = WORK_PER_CALL
+  private largestCall = 0
 
   constructor(run: Run) {
     this.run = run
@@ -203,7 +210,7 @@ export class World {
       ]
       this.now = Math.min(...stops.filter((time) => time > this.now))
     }
-    return { out: this.log('out').flat(), failed: this.failed }
+    return { out: this.log('out').flat(), failed: this.failed, largestCall: this.largestCall }
   }
 
   private applyDisturbances(): void {
@@ -241,24 +248,29 @@ export class World {
     if (running.isNew) {
       // Nothing was fetched yet.
       running.isNew = false
-      task.advance(this.now, [])
+      this.call(running, () => task.advance(this.now, []))
       return true
     }
     const isSlow = this.active(running).some(({ kind }) => kind === 'slow')
-    task.advance(
-      this.now,
-      this.heads(running).map(({ topic }) => topic),
-    )
+    const unread = this.heads(running).map(({ topic }) => topic)
+    this.call(running, () => task.advance(this.now, unread))
     let processed = 0
-    for (let left = isSlow ? 1 : this.run.random.int(1, 40); left > 0; left--) {
+    for (let left = isSlow ? 1 : this.run.random.int(1, 40); left > 0 && !task.hasDue; left--) {
       const first = task.first(this.heads(running))
       if (first === undefined) break
       running.offsets[first.topic] = first.offset + 1
-      task.process(first)
+      this.call(running, () => task.process(first))
       processed++
     }
     if (isSlow && processed > 0) running.busyUntil = this.now + this.run.random.int(500, 9000)
-    return this.commit(running, task) || processed > 0
+    return this.commit(running, task) || processed > 0 || task.hasDue || task.jobs.isRunnable
+  }
+
+  private call({ sent }: Running, run: () => void): void {
+    const before = sent.length
+    this.workLeft = WORK_PER_CALL
+    run()
+    this.largestCall = Math.max(this.largestCall, sent.length - before)
   }
 
   private heads({ subTopology, partition, offsets }: Running): ConsumedRecord[] {
@@ -287,23 +299,19 @@ export class World {
     running.before = { offsets: running.committedOffsets, times: running.times }
     running.committedOffsets = { ...running.offsets }
     running.times = JSON.parse(JSON.stringify(times)) as TaskCommit['times']
-    const old = inOrder(changes).map((group) =>
-      group.map(({ store, key }) => ({
-        store,
-        key: latin1(key),
-        entry: running.database.get(store)?.get(latin1(key)),
-      })),
-    )
+    const old = inOrder(changes)
+      .flat()
+      .map(({ store, key: bytes, value, timestamp }) => {
+        const entries = getOrInsert(running.database, store, () => new Map<string, StoredValue>())
+        const before = { entries, key: latin1(bytes), entry: entries.get(latin1(bytes)) }
+        if (value === null) entries.delete(before.key)
+        else entries.set(before.key, { value, timestamp })
+        return before
+      })
     running.undo = () => {
-      for (const { store, key, entry } of old.slice(this.run.random.int(0, old.length)).flat())
-        if (entry === undefined) running.database.get(store)?.delete(key)
-        else running.database.get(store)?.set(key, entry)
-    }
-    for (const { store, key, value, timestamp } of changes) {
-      let entries = running.database.get(store)
-      if (entries === undefined) running.database.set(store, (entries = new Map()))
-      if (value === null) entries.delete(latin1(key))
-      else entries.set(latin1(key), { value, timestamp })
+      for (const { entries, key, entry } of old.splice(this.run.random.int(0, old.length)).reverse())
+        if (entry === undefined) entries.delete(key)
+        else entries.set(key, entry)
     }
     task.written()
     return true
@@ -342,6 +350,7 @@ export class World {
         global: (name) => {
           throw new Error(`there is no global table ${name}`)
         },
+        mustPause: () => --this.workLeft <= 0,
         send: (record) => void running.sent.push(record),
         failed: (error) => void this.failed.push(error.message),
         ...(limits && { limits }),
@@ -352,7 +361,8 @@ export class World {
       commitMs: COMMIT_MS,
       mayRepeat,
       gracePeriods: this.gracePeriods,
-      cacheBytes: 1 << 20,
+      cacheBytes: 2000,
+      pageSize: 3,
       writers: Object.fromEntries(
         subTopology.sources.map(({ topic }) => [
           topic,

@@ -1,0 +1,130 @@
+// Shows that the memory of a worker does not grow with its state. Each key has a value and a timer.
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
+import { rmSync } from 'node:fs'
+import { mkdtemp } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { parseArgs } from 'node:util'
+import { type Client, createClient, json } from '@millrace/client'
+import { count, streams } from '@millrace/streams'
+import { startNode } from '../../client/bench/node.ts'
+
+const USAGE = `node packages/sdk/streams/bench/large-state.ts [--keys 10000000] [--heap 256] [--step 1000] [--json]
+
+One task creates the keys, starts again with them, and lets all of them expire. Each phase runs in a new process with a
+heap of --heap MB. The timers are --step milliseconds apart, or all at the same time with 0.
+`
+
+const { values: given } = parseArgs({
+  options: {
+    keys: { type: 'string', default: '10000000' },
+    heap: { type: 'string', default: '256' },
+    step: { type: 'string', default: '1000' },
+    json: { type: 'boolean', default: false },
+    help: { type: 'boolean', default: false },
+  },
+})
+const [KEYS, HEAP_MB, STEP_MS] = [Number(given.keys), Number(given.heap), Number(given.step)]
+const TTL_MS = KEYS * STEP_MS + 86_400_000
+const BATCH = 10_000
+
+/** A phase ends when its worker has processed these records, and seen these keys expire. */
+interface Phase {
+  readonly name: string
+  readonly records: number
+  readonly expired: number
+}
+
+interface Order extends Phase {
+  readonly bootstrap: string
+  readonly stateDir: string
+}
+
+interface Figures {
+  readonly phase: string
+  readonly startSeconds: number
+  readonly seconds: number
+  readonly peakHeapMegabytes: number
+  readonly peakRssMegabytes: number
+}
+
+async function work({ bootstrap, stateDir, ...phase }: Order): Promise<Figures> {
+  const seen = { records: 0, expired: 0 }
+  const app = streams('large', { idle: '1d' })
+  app
+    .stream('events', { value: json<number>(), at: (time) => time })
+    .aggregate('counts', { n: count() }, { ttl: TTL_MS })
+    .changes()
+    .peek((value) => void seen[value === null ? 'expired' : 'records']++)
+  const startedAt = performance.now()
+  const seconds = (): number => Math.round((performance.now() - startedAt) / 100) / 10
+  await using worker = await app.run({ bootstrap: [bootstrap], stateDir })
+  const pause = (): Promise<unknown> => Promise.race([worker.finished, sleep(100)])
+  while (worker.tasks[0]?.state !== 'running') await pause()
+  const startSeconds = seconds()
+  let heap = process.memoryUsage().heapUsed
+  for (let polls = 1; seen.records < phase.records || seen.expired < phase.expired; polls++) {
+    await pause()
+    heap = Math.max(heap, process.memoryUsage().heapUsed)
+    if (polls % 100 === 0) process.stderr.write(`${phase.name}: ${seen.records} records, ${seen.expired} expired\n`)
+  }
+  const memory = { peakHeapMegabytes: heap >> 20, peakRssMegabytes: process.resourceUsage().maxRSS >> 10 }
+  return { phase: phase.name, startSeconds, seconds: seconds(), ...memory }
+}
+
+async function runPhase(order: Order): Promise<void> {
+  const child = fork(import.meta.filename, process.argv.slice(2), { execArgv: [`--max-heap-size=${HEAP_MB}`] })
+  process.once('exit', () => child.kill())
+  child.once('message', (figures: Figures) => {
+    const { phase, startSeconds, seconds, peakHeapMegabytes: heap, peakRssMegabytes: rss } = figures
+    const line = `${phase}: running after ${startSeconds} s, done after ${seconds} s, heap ${heap} MB, RSS ${rss} MB`
+    process.stdout.write(`${given.json ? JSON.stringify(figures) : line}\n`)
+    child.disconnect()
+  })
+  child.send(order)
+  const [code] = (await once(child, 'exit')) as [number | null]
+  if (code !== 0) throw new Error(`the worker has failed in the phase "${order.name}"`)
+}
+
+async function write(
+  client: Client,
+  records: number,
+  recordAt: (index: number) => readonly [number, number],
+): Promise<void> {
+  await using producer = client.producer()
+  for (let from = 0; from < records; from += BATCH) {
+    const batch = Array.from({ length: Math.min(BATCH, records - from) }, (_, index) => recordAt(from + index))
+    await producer.sendAll(batch.map(([key, time]) => ({ topic: 'events', key: `${key}`, value: `${time}` })))
+  }
+}
+
+async function measure(): Promise<void> {
+  const directory = await mkdtemp(join(tmpdir(), 'millrace-large-state-'))
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
+  process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
+  const node = await startNode(join(directory, 'broker'))
+  try {
+    const locations = { bootstrap: node.bootstrap, stateDir: join(directory, 'state') }
+    await using client = createClient({ bootstrap: [node.bootstrap] })
+    await client.admin.createTopic({ name: 'events', partitions: 1 })
+    const start = Date.now() - 3 * TTL_MS
+    await write(client, KEYS, (key) => [key, start + key * STEP_MS])
+    await runPhase({ ...locations, name: `create ${KEYS} keys`, records: KEYS, expired: 0 })
+    const updates = Math.ceil(KEYS / 100)
+    await write(client, updates, (index) => [100 * index, start + KEYS * STEP_MS])
+    await runPhase({ ...locations, name: 'restart and update 1% of them', records: updates, expired: 0 })
+    await write(client, 1, () => [KEYS, Date.now()])
+    await runPhase({ ...locations, name: 'restart and fire all timers', records: 1, expired: KEYS })
+  } finally {
+    await node.stop()
+  }
+}
+
+if (process.send !== undefined) process.send(await work(((await once(process, 'message')) as [Order])[0]))
+else if (!given.help && KEYS > 0 && HEAP_MB > 0 && STEP_MS >= 0) await measure()
+else {
+  process.stdout.write(USAGE)
+  process.exitCode = given.help ? 0 : 2
+}
