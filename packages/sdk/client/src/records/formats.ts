@@ -61,7 +61,7 @@ export interface PlainFormat<T> extends Format<T> {
 /** The format for strings, as UTF-8. Invalid bytes cause an error instead of being replaced. */
 export const text: PlainFormat<string> = {
   encode: (value) => Buffer.from(value),
-  decode: (bytes) => new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes),
+  decode: decodeText,
 }
 
 /** A single instance for all types, so that callers can recognise it. */
@@ -103,4 +103,19 @@ export class DecodingError extends Error {
     this.record = record
     this.part = part
   }
+}
+
+const STRICT_UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+
+/** For ASCII up to this length, as in most keys, a loop is faster than a call into Node. */
+const SHORT_TEXT = 12
+
+function decodeText(bytes: Uint8Array): string {
+  if (!(bytes instanceof Uint8Array) || bytes.length > SHORT_TEXT) return STRICT_UTF8.decode(bytes)
+  let decoded = ''
+  for (const byte of bytes) {
+    if (byte >= 0x80) return STRICT_UTF8.decode(bytes)
+    decoded += String.fromCharCode(byte)
+  }
+  return decoded
 }

@@ -69,6 +69,8 @@ export class Inputs {
   /** The next record of each partition that has one. Empty when a record must arrive first. */
   heads(): ConsumedRecord[] {
     if (this.failure !== null) throw this.failure.error
+    const only = this.all.length === 1 ? this.all[0]?.head : undefined
+    if (only !== undefined) return [only]
     const heads: ConsumedRecord[] = []
     for (const { head } of this.all) if (head !== undefined) heads.push(head)
     if (heads.length === 0 || heads.length === this.all.length) return heads
@@ -79,7 +81,7 @@ export class Inputs {
   consume(record: ConsumedRecord): void {
     const input = this.all.find(({ topic }) => topic === record.topic) as Input
     input.consume()
-    this.heldSince.delete(input)
+    if (this.heldSince.size > 0) this.heldSince.delete(input)
   }
 
   /** Topics with buffered records, or that may have records from before the start or from an outage. */

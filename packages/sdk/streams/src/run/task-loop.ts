@@ -16,6 +16,7 @@ import { offsetsToCommit, type Progress } from './progress.ts'
 import type { State } from './state.ts'
 import { loadReaderSchemas, rereadTables, tableSchemas } from './table-schemas.ts'
 import { type PartitionCounts, countTasks } from './topics.ts'
+import { Turn } from './turn.ts'
 import { WrittenTopics } from './written-topics.ts'
 import { nextTurn, type World } from './world.ts'
 
@@ -58,12 +59,6 @@ export interface LoopCounts {
 
 /** A store caches up to twice this size. */
 export const CACHE_BYTES = 2 << 20
-/**
- * A turn ends after this many records, timers or steps of a job, or after this time. The task then yields to sockets
- * and other tasks, or the worker's session would time out.
- */
-const WORK_PER_TURN = 500
-const TURN_MS = 50
 /** The approximate maximum size of a transaction. */
 const RECORDS_IN_COMMIT = 20_000
 const BYTES_IN_COMMIT = 16 << 20
@@ -90,9 +85,7 @@ export class TaskLoop implements Disposable {
   private records: CommitRecord[] = []
   /** The size of the values that were read and written since the last commit. */
   private bytes = 0
-  private turnEndsAt = Infinity
-  /** How many more timers and steps of jobs fit into the turn. */
-  private workLeft = WORK_PER_TURN
+  private readonly turn: Turn
   private committed: string
   private progress: Progress
   private hasProcessed = false
@@ -105,6 +98,7 @@ export class TaskLoop implements Disposable {
   private constructor(deps: LoopDeps) {
     const { topology, subTopology, partition, progress, idleMs, settings } = deps
     this.deps = deps
+    this.turn = new Turn(deps.world)
     this.committedAt = deps.world.now()
     const written = (this.written = deps.written ?? new WrittenTopics(deps, [], settings.log))
     this.markers = new MarkerWriter(deps.world, deps.counts, written)
@@ -225,13 +219,8 @@ export class TaskLoop implements Disposable {
   /** Gives a turn to jobs and timers. */
   private advance(): void {
     const { inputs } = this
-    this.beginTurn()
+    this.turn.begin()
     this.task.advance(inputs.clock(), inputs.unread, this.wallClock)
-  }
-
-  private beginTurn(): void {
-    this.turnEndsAt = this.deps.world.now() + TURN_MS
-    this.workLeft = WORK_PER_TURN
   }
 
   /** Yields to the event loop. A task that has nothing to do sleeps until it has, but for `ms` at most. */
@@ -269,8 +258,8 @@ export class TaskLoop implements Disposable {
   private async process(): Promise<boolean> {
     const { client, topology } = this.deps
     // Timers that have used up the turn must not starve the records.
-    this.beginTurn()
-    for (let count = 0; count < WORK_PER_TURN && this.deps.world.now() < this.turnEndsAt; count++) {
+    this.turn.begin()
+    do {
       if (this.task.hasDue || this.task.pending.isFull) return true
       const heads = this.inputs.heads()
       if (this.prepare !== null) for (const head of heads) await this.prepare(head)
@@ -283,7 +272,7 @@ export class TaskLoop implements Disposable {
       this.counts.records++
       this.bytes += record.value?.length ?? 0
       this.hasProcessed = true
-    }
+    } while (this.turn.step())
     return true
   }
 
@@ -368,7 +357,7 @@ export class TaskLoop implements Disposable {
       limits: (topic) => this.written.limits(topic),
       now: () => this.inputs.now,
       answered: () => this.inputs.changed(),
-      mustPause: () => --this.workLeft <= 0 || this.deps.world.now() >= this.turnEndsAt || this.task.pending.isFull,
+      mustPause: () => !this.turn.step() || this.task.pending.isFull,
       holdsTimers: () => this.isSettling || this.task.pending.isFull,
       warn: (message) => this.deps.settings.log.warn({ task: this.task.id }, message),
       failed: (error) => {

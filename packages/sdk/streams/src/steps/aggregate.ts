@@ -1,9 +1,9 @@
 import { hash } from 'node:crypto'
 import type { CombinedAggregate, States, Terms } from '../api/aggregates.ts'
+import { SmallJson } from '../json/small-json.ts'
 import { Row } from '../row.ts'
-import { JSON_FORMAT } from '../task/as-read.ts'
 import { keyText } from '../task/keys.ts'
-import { ADDED_TERMS, REMOVED_TERMS } from '../task/source.ts'
+import { termHeaders } from '../task/source.ts'
 import { type StepContext, isIncomplete } from '../task/step-context.ts'
 import { type Expiry, type ExpiringStore, expiringStore } from './expiry.ts'
 import { emitComputed, emitDeletion, orNothing } from './tables.ts'
@@ -22,12 +22,15 @@ export class AggregateOperator {
   private readonly store: string
   private readonly combined: CombinedAggregate<unknown>
   private readonly totals: ExpiringStore<unknown, States>
+  private readonly terms = new SmallJson()
+  private readonly headerNames: ReturnType<typeof termHeaders>
   private readonly emit: (row: Row) => void
 
   constructor(context: StepContext, store: string, combined: CombinedAggregate<unknown>, expiry: Expiry | null) {
     this.context = context
     this.store = store
     this.combined = combined
+    this.headerNames = termHeaders(store)
     this.emit = context.output()
     const onExpired = emitDeletion(this.emit, (states) => orNothing(() => combined.result(states as States)).value)
     this.totals = expiringStore(context, store, expiry, onExpired)
@@ -37,11 +40,11 @@ export class AggregateOperator {
     if (!this.combined.removes || row.headers.length === 0) return this.apply(row)
     const { key, value, timestamp, old } = row
     const headers = [...row.headers]
-    const pop = (prefix: string): Terms | undefined => {
-      const bytes = headers.at(-1)?.key === prefix + this.store ? headers.pop()?.value : null
-      return bytes ? (JSON_FORMAT.decode(bytes) as Terms) : undefined
+    const pop = (name: string): Terms | undefined => {
+      const bytes = headers.at(-1)?.key === name ? headers.pop()?.value : null
+      return bytes ? (this.terms.decode(bytes) as Terms) : undefined
     }
-    const [removed, added] = [pop(REMOVED_TERMS), pop(ADDED_TERMS)]
+    const [removed, added] = [pop(this.headerNames.removed), pop(this.headerNames.added)]
     this.apply(new Row(key, value, { timestamp, headers }, old), added, removed)
   }
 

@@ -8,8 +8,8 @@ import type { StepContext } from '../task/step-context.ts'
 import type { Store, StoreSpec } from '../task/store.ts'
 import { type Lookup, orNothing, type ReadableTable, StoredRecord } from './tables.ts'
 
-/** What a step has emitted for one row of a table. */
-export type Emission = readonly string[]
+/** What a step has emitted for one row of a table, as JSON data. */
+export type Emission = readonly unknown[]
 
 /** Without transactions it is written before the table, so that a replayed record finds what was emitted last. */
 export function emittedStore(name: string, key: Format<unknown>, owner: string): StoreSpec {

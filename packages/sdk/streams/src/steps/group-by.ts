@@ -1,9 +1,10 @@
 import type { Format, FormatContext, RecordHeader } from '@millrace/client'
 import type { CombinedAggregate } from '../api/aggregates.ts'
 import type { OperatorFactory } from '../graph/node.ts'
+import { SmallJson, throughJson } from '../json/small-json.ts'
 import { refusePromise, Row, type StreamRecord } from '../row.ts'
 import { JSON_FORMAT } from '../task/as-read.ts'
-import { ADDED_TERMS, REMOVED_TERMS } from '../task/source.ts'
+import { termHeaders } from '../task/source.ts'
 import { forState } from '../task/state-format.ts'
 import type { StepContext } from '../task/step-context.ts'
 import { EmittedRows } from './emitted-rows.ts'
@@ -26,10 +27,11 @@ export interface GroupBy {
   readonly groupings: readonly Grouping[]
 }
 
-/** A row's group, its value, and the `Terms` of that value as JSON. */
-type Membership = readonly [group: string, value: string, terms: string]
+/** JSON data in a list, or the bytes of another format in Base64, after a character that tells the kind of format. */
+type Stored = readonly [unknown] | string
 
-const NO_TERMS = '{}'
+/** A row's group, its value, and the `Terms` of that value or null. */
+type Membership = readonly [group: Stored, value: Stored, terms: unknown]
 
 /** Wraps the error of an aggregate's function, which is reported with the name of that step. */
 class TermsError extends Error {}
@@ -48,8 +50,10 @@ class GroupWriter {
   private readonly context: StepContext
   private readonly selectKey: TableFunction
   private readonly grouping: Grouping
-  private readonly keys: StoredText
-  private readonly values: StoredText
+  private readonly keys: StoredFormat
+  private readonly values: StoredFormat
+  private readonly terms = new SmallJson()
+  private readonly headerNames: ReturnType<typeof termHeaders>
   private readonly rows: EmittedRows<Membership>
   private readonly write: (row: Row, input: number) => void
 
@@ -58,8 +62,9 @@ class GroupWriter {
     this.context = context
     this.selectKey = selectKey
     this.grouping = grouping
-    this.keys = new StoredText(key, { topic, part: 'key' })
-    this.values = new StoredText(value, { topic, part: 'value' })
+    this.headerNames = termHeaders(grouping.step)
+    this.keys = new StoredFormat(key, { topic, part: 'key' })
+    this.values = new StoredFormat(value, { topic, part: 'value' })
     this.write = context.receiver(`write ${topic}`)
     this.rows = new EmittedRows<Membership>(context, {
       table,
@@ -84,10 +89,10 @@ class GroupWriter {
     if (group === null) return null
     const [key, value] = [this.keys.encode(group), this.values.encode(record.value)]
     const { terms } = this.grouping.combined
-    if (terms === null) return [key, value, NO_TERMS]
+    if (terms === null) return [key, value, null]
     try {
       // An aggregate gets the value as it comes out of the repartition topic.
-      return [key, value, JSON.stringify(terms(this.values.decode(value)))]
+      return [key, value, throughJson(terms(this.values.decode(value)))]
     } catch (cause) {
       throw new TermsError('an aggregate has failed', { cause })
     }
@@ -95,8 +100,7 @@ class GroupWriter {
 
   private replace(row: Row, before: Membership | null, after: Membership | null): void {
     const groupId = ([group]: Membership): string => this.context.keyId(this.keys.decode(group))
-    if (before !== null && after !== null && (before[0] === after[0] || groupId(before) === groupId(after)))
-      return this.send(row, before, after)
+    if (before !== null && after !== null && groupId(before) === groupId(after)) return this.send(row, before, after)
     if (before !== null) this.send(row, before, null)
     if (after !== null) this.send(row, null, after)
   }
@@ -105,20 +109,21 @@ class GroupWriter {
   private send(row: Row, before: Membership | null, after: Membership | null): void {
     const old = before === null ? null : orNothing(() => this.values.decode(before[1])).value
     const headers = [...row.headers]
-    if (after !== null && after[2] !== NO_TERMS) headers.push(this.header(ADDED_TERMS, after))
-    if (before !== null && (before[2] !== NO_TERMS || old === null)) headers.push(this.header(REMOVED_TERMS, before))
+    if (after !== null && after[2] !== null) headers.push(this.header(this.headerNames.added, after))
+    if (before !== null && (before[2] !== null || old === null))
+      headers.push(this.header(this.headerNames.removed, before))
     const key = this.keys.decode(((after ?? before) as Membership)[0])
     const { timestamp, value, bytes } = row
     this.write(new Row(key, after === null ? null : value, { timestamp, headers, value, bytes }, old), 0)
   }
 
-  private header(prefix: string, [, , terms]: Membership): RecordHeader {
-    return { key: prefix + this.grouping.step, value: Buffer.from(terms) }
+  private header(key: string, [, , terms]: Membership): RecordHeader {
+    return { key, value: this.terms.encode(terms ?? {}) }
   }
 }
 
-/** Converts keys or values to JSON, or to Base64 after a character that tells the kind of format. */
-class StoredText {
+/** Converts keys or values to `Stored` and back. */
+class StoredFormat {
   private readonly format: Format<unknown>
   private readonly context: FormatContext
   private readonly prefix: string
@@ -129,16 +134,18 @@ class StoredText {
     this.prefix = this.format === format ? '=' : '$'
   }
 
-  encode(value: unknown): string {
+  encode(value: unknown): Stored {
     const { format, context } = this
     if (value === undefined) throw new TypeError(`the ${context.part} for topic ${context.topic} is undefined`)
-    if (format === JSON_FORMAT) return JSON.stringify(value)
+    if (format === JSON_FORMAT) return [throughJson(value)]
     return this.prefix + Buffer.from(format.encode(value, context)).toString('base64')
   }
 
-  decode(text: string): unknown {
-    if (this.format === JSON_FORMAT) return JSON.parse(text)
-    if (!text.startsWith(this.prefix)) throw new TypeError(`the ${this.context.part} was stored in another format`)
-    return this.format.decode(Buffer.from(text.slice(1), 'base64'), this.context)
+  decode(stored: Stored): unknown {
+    const { format, context } = this
+    if (typeof stored !== 'string' && format === JSON_FORMAT) return stored[0]
+    if (typeof stored === 'string' && format !== JSON_FORMAT && stored.startsWith(this.prefix))
+      return format.decode(Buffer.from(stored.slice(1), 'base64'), context)
+    throw new TypeError(`the ${context.part} was stored in another format`)
   }
 }

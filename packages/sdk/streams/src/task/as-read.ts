@@ -1,10 +1,16 @@
-import { type Format, type FormatContext, json, type PlainFormat } from '@millrace/client'
+import { type Format, type FormatContext, json, type PlainFormat, text } from '@millrace/client'
+import { isUnchanged } from '../json/reader.ts'
+import { SmallJson } from '../json/small-json.ts'
 
 /** The format for raw keys or values. */
 export const bytes: PlainFormat<Uint8Array> = { encode: (value) => value, decode: (value) => value }
 
 /** `json()` returns the same object each time, by which values that are JSON are recognised. */
 export const JSON_FORMAT: PlainFormat<unknown> = json()
+
+export function isJson(format: Format<unknown>): boolean {
+  return format instanceof SmallJson || format === JSON_FORMAT
+}
 
 /**
  * Encodes a value. If it still equals `read`, those bytes are returned: JSON can have numbers that JavaScript rounds, such as 64-bit IDs, and an application
@@ -15,9 +21,9 @@ export function encodeAsRead(
   format: Format<unknown>,
   { read, context }: { readonly read: Uint8Array | null; readonly context: FormatContext },
 ): Uint8Array {
-  const encoded = format.encode(value, context)
-  if (read === null || format !== JSON_FORMAT || Buffer.compare(encoded, read) === 0) return encoded
-  const unchanged = format.encode(format.decode(read, context), context)
-  // A copy, because the record is a part of a batch, which would stay in memory with it.
-  return Buffer.compare(encoded, unchanged) === 0 ? Buffer.from(read) : encoded
+  if (read === null || !isJson(format)) return format.encode(value, context)
+  if (isUnchanged(value, read)) return read
+  const encoded = JSON.stringify(value)
+  const original = text.decode(read)
+  return encoded === original || encoded === JSON.stringify(JSON.parse(original)) ? read : text.encode(encoded)
 }

@@ -1,4 +1,5 @@
 import type { Format, FormatContext } from '@millrace/client'
+import { SmallJson } from '../json/small-json.ts'
 import { forState } from './state-format.ts'
 
 /** How the keys of a store are encoded, and how they are looked up in memory. Two keys are equal if both `group` and `id` are. */
@@ -24,7 +25,7 @@ export interface PartKey<K = unknown> extends WindowKey<K> {
 }
 
 export function plainKeys<K>(given: Format<K>): KeyCodec<K> {
-  const format = forState(given)
+  const format = SmallJson.for(forState(given))
   return {
     group: () => 0,
     id: (key) => toKeyId(key, format),
@@ -35,7 +36,7 @@ export function plainKeys<K>(given: Format<K>): KeyCodec<K> {
 }
 
 export function windowKeys<K>(given: Format<K>): KeyCodec<WindowKey<K>> {
-  const format = forState(given)
+  const format = SmallJson.for(forState(given))
   return {
     group: ({ start }) => start,
     id: ({ key }) => toKeyId(key, format),
@@ -49,7 +50,7 @@ export function windowKeys<K>(given: Format<K>): KeyCodec<WindowKey<K>> {
 }
 
 export function partKeys<K>(given: Format<K>): KeyCodec<PartKey<K>> {
-  const format = forState(given)
+  const format = SmallJson.for(forState(given))
   return {
     group: ({ start, part }) => (part === 0 ? start : `${start} ${part}`),
     id: ({ key }) => toKeyId(key, format),
@@ -65,6 +66,8 @@ export function partKeys<K>(given: Format<K>): KeyCodec<PartKey<K>> {
 
 /** A string for comparing keys of one format. Keys can contain bigints, which JSON lacks. */
 export function keyText(key: unknown): string {
+  if (Number.isFinite(key)) return `${key as number}`
+  if (typeof key === 'string') return JSON.stringify(key)
   return JSON.stringify(key, (_, part: unknown) => (typeof part === 'bigint' ? `${part}n` : part))
 }
 

@@ -1,4 +1,5 @@
 import type { Format, FormatContext } from '@millrace/client'
+import { SmallJson } from '../json/small-json.ts'
 import { partKeys, type PartKey } from './keys.ts'
 import { forState } from './state-format.ts'
 import type { Store, StoreSpec } from './store.ts'
@@ -71,8 +72,8 @@ export class Lists<K, T> {
 
   private visitChunk(at: PartKey<K>, { items, last }: Chunk<T>, visit: (item: Item<T>) => Item<T> | void): void {
     let changed: Item<T>[] | null = null
-    for (const [index, item] of items.entries()) {
-      const replacement = visit(item)
+    for (let index = 0; index < items.length; index++) {
+      const replacement = visit(items[index] as Item<T>)
       if (replacement !== undefined) (changed ??= [...items])[index] = replacement
     }
     if (changed !== null) this.store.set(at, { items: changed, last }, items[0]?.time ?? 0)
@@ -94,7 +95,7 @@ const ITEM_HEADER = 13
 
 /** The number of the last part (int32), then the items. */
 export function chunkFormat<T>(given: Format<T>): Format<Chunk<T>> {
-  const format = forState(given)
+  const format = SmallJson.for(forState(given))
   return {
     encode({ items, last }, context) {
       const values = items.map(({ value }) => (value === null ? null : format.encode(value, context)))

@@ -1,5 +1,6 @@
 import type { Format, FormatContext } from '@millrace/client'
 import type { Receive, SinkNode } from '../graph/node.ts'
+import { SmallJson } from '../json/small-json.ts'
 import { Row } from '../row.ts'
 import { encodeAsRead } from './as-read.ts'
 import { ADDED_TERMS, OLD_VALUE, REMOVED_TERMS, withoutDescriptions } from './source.ts'
@@ -26,13 +27,15 @@ export interface Destination {
  * Encodes rows, checks them against the limits of their topic, and passes them to the host. If a format has to load something first, such as a schema, the
  * row waits, and so do all later rows, to preserve the order.
  */
-export function sinkOperator(node: SinkNode, to: Destination, pending: PendingWork): Receive {
+export function sinkOperator(given: SinkNode, to: Destination, pending: PendingWork): Receive {
+  const node = { ...given, key: SmallJson.for(given.key), value: SmallJson.for(given.value) }
   const write = node.role === 'topic' ? resultWriter(node, to) : changeWriter(node, to)
+  const mayLoad = node.key.prepareEncode !== undefined || node.value.prepareEncode !== undefined
   /** The first one waits for its format, the others for the first one. */
   let waiting: { readonly row: Row; readonly done: () => void }[] = []
   const receive = (row: Row): void => {
     if (row.isLost && node.role === 'topic') return
-    const missing = waiting.length > 0 ? undefined : prepare(node, row)
+    const missing = waiting.length > 0 || !mayLoad ? undefined : prepare(node, row)
     if (missing === undefined && waiting.length === 0) return write(row)
     waiting.push({ row, done: pending.begin(row) })
     if (missing !== undefined) void sendAfter(missing, row)
@@ -68,12 +71,13 @@ function resultWriter(node: SinkNode, { send, limits, now }: Destination): (row:
  */
 function changeWriter(node: SinkNode, { send, limits, now }: Destination): (row: Row) => void {
   const write = (row: Row): void => {
-    const record = withAnyTime(encode(node, row), limits(), now())
+    const accepted = limits()
+    const record = withAnyTime(encode(node, row), accepted, now())
     let bytes = (record.key?.length ?? 0) + (record.value?.length ?? 0) + INTERNAL_BYTES
     for (const { key, value } of record.headers)
       if (key === OLD_VALUE) bytes += value?.length ?? 0
       else if (key.startsWith(ADDED_TERMS) || key.startsWith(REMOVED_TERMS)) bytes += key.length + (value?.length ?? 0)
-    refuse(node, sizeRefusal(limits(), bytes) ?? rejectionReason(limits(), record, now()))
+    refuse(node, sizeRefusal(accepted, bytes) ?? rejectionReason(accepted, record, now()))
     send(record)
   }
   const isWritten = (row: Row): boolean => {
@@ -86,7 +90,7 @@ function changeWriter(node: SinkNode, { send, limits, now }: Destination): (row:
   }
   return (row) => {
     const { key, value, old, timestamp, headers, bytes } = row
-    const hasOldTerms = headers.at(-1)?.key.startsWith(REMOVED_TERMS) === true
+    const hasOldTerms = headers.length > 0 && headers.at(-1)?.key.startsWith(REMOVED_TERMS) === true
     if (old === null && !hasOldTerms && node.fallback === undefined) return write(row)
     if (isWritten(row)) return
     const instead = node.fallback?.(row) ?? { key, value: null }
@@ -126,10 +130,8 @@ function encode({ topic, role, key, value, partitionOf, partitionKey }: SinkNode
         : asBytes(encodeAsRead(row.value, value, { read: row.bytes, context: { topic, part: 'value' } })),
     headers,
     timestamp,
-    ...(partition === undefined ? {} : { partition }),
-    ...(partitionKey === undefined || !isObject
-      ? {}
-      : { partitionKey: partitionKey.encode(row.key, { topic, part: 'key' }) }),
+    partition,
+    partitionKey: isObject ? partitionKey?.encode(row.key, { topic, part: 'key' }) : undefined,
   }
 }
 

@@ -2,8 +2,9 @@ import type { ConsumedRecord, Format } from '@millrace/client'
 import { isEnvironmentError } from '../errors.ts'
 import type { SourceNode } from '../graph/node.ts'
 import type { SubTopology } from '../graph/topology.ts'
+import { SmallJson } from '../json/small-json.ts'
 import { isTime, Row } from '../row.ts'
-import { JSON_FORMAT } from './as-read.ts'
+import { isJson } from './as-read.ts'
 import { type Clock, InputWatermark, isPlausible, type Marker, readMarker, RepartitionWatermark } from './event-time.ts'
 import type { TaskOptions } from './task-options.ts'
 import { ownTime } from './topic-limits.ts'
@@ -15,8 +16,12 @@ export const OLD_VALUE = 'millrace-old'
  * These hold the `Terms` of the new and the old value. The name of the aggregate follows, because earlier releases
  * pass the headers on. Both have the same length, so that a topic accepts a retraction if it has accepted the value.
  */
-export const ADDED_TERMS = 'millrace-add:'
-export const REMOVED_TERMS = 'millrace-sub:'
+export const ADDED_TERMS = 'mr+:'
+export const REMOVED_TERMS = 'mr-:'
+
+export function termHeaders(step: string): { readonly added: string; readonly removed: string } {
+  return { added: ADDED_TERMS + step, removed: REMOVED_TERMS + step }
+}
 
 /** Processing time waits this long for the next record before it advances with the clock. */
 const ARRIVAL_IDLE_MS = 1000
@@ -35,7 +40,7 @@ export class Source {
     // Downstream of a repartition topic, the clock must not overtake the next record, which waits for a commit.
     const timeoutMs = node.at === 'arrival' ? ARRIVAL_IDLE_MS + 2 * commitMs : Math.max(idleMs, 2 * commitMs)
     const options = { now, idleMs: timeoutMs, times: times?.[node.name] ?? {} }
-    this.node = node
+    this.node = { ...node, key: SmallJson.for(node.key), value: SmallJson.for(node.value) }
     this.keepMs = node.role === 'repartition' ? -Infinity : maxRetention(node, subTopology)
     this.watermark =
       node.role === 'repartition'
@@ -56,7 +61,7 @@ export class Source {
 
   /** A partition that is missing from the next records has been read to its end, possibly since the last `advance`. */
   noteEnd(heads: readonly ConsumedRecord[], clock: Clock): void {
-    if (this.watermark instanceof InputWatermark && heads.length > 0)
+    if (this.watermark instanceof InputWatermark && heads.length > 0 && heads[0]?.topic !== this.node.topic)
       if (heads.every(({ topic }) => topic !== this.node.topic))
         this.watermark.upcoming = this.watermark.idleClock(clock)
   }
@@ -153,8 +158,8 @@ export function readRow({ role, key, value, at }: SourceNode, record: ConsumedRe
     key: record.key === null ? null : key.decode(record.key, { topic, part: 'key', headers: all }),
     value: record.value === null ? null : value.decode(record.value, { topic, part: 'value', headers: all }),
   }
-  const bytes = value === JSON_FORMAT ? record.value : null
-  if (role === 'repartition') return repartitionedRow({ ...decoded, bytes }, value, record)
+  const bytes = isJson(value) ? record.value : null
+  if (role === 'repartition') return repartitionedRow({ key: decoded.key, value: decoded.value, bytes }, value, record)
   const headers = withoutDescriptions(all, { key, value })
   const timestamp =
     at === 'timestamp' ? record.timestamp : at === 'arrival' ? now : toEventTime(at(decoded.value, headers))
@@ -183,7 +188,7 @@ function repartitionedRow(
 }
 
 export function readOldValue(headers: ConsumedRecord['headers']): Uint8Array | null {
-  const last = headers.at(-1)
+  const last = headers.length === 0 ? undefined : headers.at(-1)
   return last?.key === OLD_VALUE ? last.value : null
 }
 

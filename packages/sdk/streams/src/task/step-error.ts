@@ -80,12 +80,17 @@ export class StepErrors {
 
   /** Runs a call into the task. */
   call(run: () => void): void {
-    this.stop = null
+    this.beginCall()
     run()
-    this.throwStop()
+    this.endCall()
   }
 
-  private throwStop(): void {
+  /** This and `endCall` do what `call` does, without a closure for each record. */
+  beginCall(): void {
+    this.stop = null
+  }
+
+  endCall(): void {
     if (this.stop !== null) throw this.stop.error
   }
 }

@@ -49,7 +49,8 @@ export class StepTimers {
 
   /** Whether a timer was set for an event time that has passed, or has waited for a pause. */
   get isDue(): boolean {
-    return this.next('event') <= this.watermark.due || this.next('records') <= this.safeWatermark
+    const { event, records } = this.queues
+    return this.nextOf(event) <= this.watermark.due || this.nextOf(records) <= this.safeWatermark
   }
 
   create(name: string, onTimer: OnTimer, clock: TimerClock = 'event'): Timers {
@@ -79,8 +80,13 @@ export class StepTimers {
 
   /** When the next timer may be due, or Infinity. */
   next(clock: TimerClock): number {
+    const { event, records, wall } = this.queues
+    return this.nextOf(clock === 'event' ? event : clock === 'wall' ? wall : records)
+  }
+
+  private nextOf(queues: readonly TimerQueue[]): number {
     let next = Infinity
-    for (const queue of this.queues[clock]) if (queue.next < next) next = queue.next
+    for (const queue of queues) next = Math.min(next, queue.next)
     return next - this.shiftMs
   }
 

@@ -1,5 +1,6 @@
 import { errorMessage } from '@millrace/base'
 import type { Format, FormatContext } from '@millrace/client'
+import { SmallJson } from '../json/small-json.ts'
 import type { KeyCodec } from './keys.ts'
 import { asBytes, INTERNAL_BYTES, NO_LIMITS, RefusedError, sizeRefusal, type TopicLimits } from './topic-limits.ts'
 
@@ -145,7 +146,7 @@ export class TaskStore<K, V> implements Store<K, V> {
 
   constructor(spec: StoreSpec<K, V>, topic: string, options: StoreOptions) {
     const { read, capacity, freezes = false, limits = () => NO_LIMITS, checks = false } = options
-    this.spec = spec
+    this.spec = { ...spec, value: SmallJson.for(spec.value) }
     this.readCommitted = read
     this.capacity = capacity
     this.freezes = freezes
@@ -300,9 +301,13 @@ export class TaskStore<K, V> implements Store<K, V> {
 class Entries<K, V> {
   bytes = 0
   private readonly groups = new Map<string | number, Map<string | number, Entry<K, V>>>()
+  /** Most lookups are in the same group as the one before. */
+  private lastGroup: string | number = 0
+  private last: Map<string | number, Entry<K, V>> | undefined
 
   get(group: string | number, id: string | number): Entry<K, V> | undefined {
-    return this.groups.get(group)?.get(id)
+    if (group !== this.lastGroup || this.last === undefined) this.last = this.groups.get((this.lastGroup = group))
+    return this.last?.get(id)
   }
 
   /** Only for keys that are not there. */

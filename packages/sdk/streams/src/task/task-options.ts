@@ -8,9 +8,9 @@ import type { TopicLimits, RecordContent } from './topic-limits.ts'
 /** A record to write. Without `partition` the key determines it. */
 export interface OutputRecord extends RecordContent {
   readonly topic: string
-  readonly partition?: number
+  readonly partition?: number | undefined
   /** The bytes to partition by, if they are not those of the key. */
-  readonly partitionKey?: Uint8Array
+  readonly partitionKey?: Uint8Array | undefined
 }
 
 /**

@@ -109,14 +109,18 @@ export class Task {
       this.advance(this.clock.now)
       for (const source of this.sources) source.advance(this.clock, [])
     }
-    this.errors.call(() => {
-      this.errors.within(record, () => {
-        for (const source of this.sources)
-          if (source.node.topic === record.topic && this.read(source, record)) hasMoved = true
-      })
-      // A timer can be set for a time that has passed.
-      if (hasMoved || this.hasDue) this.moveTime()
-    })
+    const { errors } = this
+    errors.beginCall()
+    errors.input = record
+    try {
+      for (const source of this.sources)
+        if (source.node.topic === record.topic && this.read(source, record)) hasMoved = true
+    } finally {
+      errors.input = null
+    }
+    // A timer can be set for a time that has passed.
+    if (hasMoved || this.hasDue) this.moveTime()
+    errors.endCall()
   }
 
   /**
@@ -245,6 +249,7 @@ export class Task {
 
   private step(node: StepNode, receivers: Receivers, options: TaskOptions): Receive {
     const { errors, host, jobs } = this
+    // A step without a watermark of its own uses nothing that depends on it.
     const watermark = this.watermarks.get(node.name) as StepWatermark
     const counters = this.stepCounters[node.name] ?? {}
     const gracePeriods = Object.hasOwn(options.gracePeriods ?? {}, node.name)

@@ -94,7 +94,7 @@ export function withAnyTime<R extends RecordContent>(record: R, limits: TopicLim
 export function ownTime(
   record: Pick<RecordContent, 'timestamp' | 'headers'>,
 ): Pick<RecordContent, 'timestamp' | 'headers'> {
-  const [first] = record.headers
+  const first = record.headers.length === 0 ? undefined : record.headers[0]
   if (first?.key !== OWN_TIME) return record
   return { timestamp: Number(Buffer.from(first.value ?? '0').toString()), headers: record.headers.slice(1) }
 }

@@ -1,5 +1,5 @@
 // Connects the nodes of a task: rows flow through their receivers, and time through their watermarks.
-import type { Input, Receive } from '../graph/node.ts'
+import type { Input, Node, Receive } from '../graph/node.ts'
 import { hasTtl, inputsOf, type SubTopology, upstreamOfLookups } from '../graph/topology.ts'
 import type { Row } from '../row.ts'
 import { type ChannelTimes, restoredTime, StepWatermark, type Watermark } from './event-time.ts'
@@ -11,11 +11,29 @@ export type Receivers = ReadonlyMap<string, Receive>
 /** The suffix of a step's name among the committed watermarks of a source. */
 export const STEP_SUFFIX = ' @'
 
+/** These steps neither hold a row back nor look at the time, so they pass the watermark of their input on as it is. */
+const IMMEDIATE: ReadonlySet<string> = new Set([
+  'map',
+  'filter',
+  'flatMap',
+  'peek',
+  'branch',
+  'keyBy',
+  'groupBy',
+  'changes',
+])
+
+/** Whether a node has a watermark of its own, which costs time for each record. */
+function tracksTime(node: Node): boolean {
+  return node.kind === 'step' ? !IMMEDIATE.has(node.type) : node.role === 'repartition'
+}
+
+/** Returns the watermarks in topological order. */
 export function stepWatermarks(
   sources: readonly Source[],
   { subTopology, times = {}, now }: TaskOptions,
 ): Map<string, StepWatermark> {
-  const partitions = new Map<string, Watermark>(sources.map(({ node, watermark }) => [node.name, watermark]))
+  const passed = new Map<string, Watermark>(sources.map(({ node, watermark }) => [node.name, watermark]))
   const stored = Object.assign({}, ...Object.values(times)) as ChannelTimes
   const steps = new Map<string, StepWatermark>()
   // The clock must not expire a value that the backlog of another input still has to look up, or emit a result that looks up a value in that backlog.
@@ -24,10 +42,11 @@ export function stepWatermarks(
   for (const node of subTopology.nodes) {
     if (node.kind === 'source') continue
     const { lateMs = 0, delayMs = 0 } = node.kind === 'step' ? node : {}
-    const inputs = node.inputs.flatMap((input) => partitions.get(input.node) ?? steps.get(input.node) ?? [])
+    const inputs = node.inputs.flatMap((input) => passed.get(input.node) ?? steps.get(input.node) ?? [])
     const reached = restoredTime(stored[node.name + STEP_SUFFIX]?.[0], now)
     const clockLimit = hasTtl(node) || lookingUp.has(node.name) ? backlogTime : undefined
-    steps.set(node.name, new StepWatermark(inputs, { lateMs, delayMs, clockLimit }, reached))
+    if (!tracksTime(node) && clockLimit === undefined) passed.set(node.name, inputs[0] as Watermark)
+    else steps.set(node.name, new StepWatermark(inputs, { lateMs, delayMs, clockLimit }, reached))
   }
   return steps
 }

@@ -219,8 +219,11 @@ class Upgrades {
   }
 
   private async found(worker: streams.Worker): Promise<string[]> {
-    const entries = <V, K>(step: StepName): Promise<streams.StoredEntry<K, V>[]> =>
-      Array.fromAsync(worker.store<V, K>(stepName(this.version, step)).entries())
+    const entries = async <V, K>(step: StepName): Promise<streams.StoredEntry<K, V>[]> => {
+      const all = []
+      for await (const entry of worker.store<V, K>(stepName(this.version, step)).entries()) all.push(entry)
+      return all
+    }
     const groups = (await entries<Group, string>('groups')).map(({ key, value }) => groupLine(key, value))
     const totals = await entries<{ n: number }, { account: number }>('totals')
     const output = this.checksOutput ? await this.cluster.records(`${this.name}.out`) : []

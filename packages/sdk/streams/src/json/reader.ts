@@ -1,0 +1,131 @@
+// Reads scalars, and flat objects with known fields, from compact JSON in ASCII. Each function returns undefined for any
+// other input, including escapes, exponents and all errors.
+
+export type Read = (bytes: Uint8Array) => unknown
+
+/** A double holds integers of this many digits exactly, so dividing one by a power of ten rounds correctly. */
+const MAX_DIGITS = 15
+/** V8 would keep a longer string as a tree of its pieces. */
+const MAX_JOINED = 12
+const MAX_READERS = 256
+
+const QUOTE = 0x22
+const MINUS = 0x2d
+const POINT = 0x2e
+const ZERO = 0x30
+const NINE = 0x39
+const BACKSLASH = 0x5c
+const WORDS = [true, false, null].map((value) => ({ value, word: [...Buffer.from(String(value))] }))
+const UTF8 = new TextDecoder()
+
+/** The position after the last scalar that was read. */
+const cursor = { at: 0 }
+/** The last object that was read. A record usually reaches its sinks before the next one is read. */
+const last: { bytes: Uint8Array | null; names: readonly string[]; values: readonly unknown[] } = {
+  bytes: null,
+  names: [],
+  values: [],
+}
+/** All tasks share the readers, so that V8 optimizes each of them once. */
+const readers = new Map<string, Read>()
+
+/** Returns true if an object is known to have the fields that were read from these bytes. */
+export function isUnchanged(object: unknown, bytes: Uint8Array): boolean {
+  if (bytes !== last.bytes) return false
+  const fields = object as Readonly<Record<string, unknown>>
+  const { names, values } = last
+  let at = 0
+  for (const name in fields) if (name !== names[at] || fields[name] !== values[at++]) return false
+  return at === names.length
+}
+
+export function readScalar(bytes: Uint8Array): unknown {
+  const value = scalar(bytes, 0)
+  return cursor.at === bytes.length ? value : undefined
+}
+
+/** Returns the reader of objects with exactly these fields. Only generated code is faster than `JSON.parse`. */
+export function objectReader(names: readonly string[]): Read | undefined {
+  const id = JSON.stringify(names)
+  if (readers.has(id) || readers.size >= MAX_READERS || names.length === 0 || names.includes('__proto__'))
+    return readers.get(id)
+  const steps = names.map((name, index) => {
+    const label = [...Buffer.from(`${index === 0 ? '{' : ','}${JSON.stringify(name)}:`)]
+    const differs = label.map((byte, offset) => `bytes[at + ${offset}] !== ${byte}`).join(' || ')
+    return `if (at + ${label.length} >= length || ${differs}) return
+      const v${index} = scalar(bytes, at + ${label.length})
+      if (v${index} === undefined) return
+      at = cursor.at`
+  })
+  const fields = names.map((name, index) => `${JSON.stringify(name)}: v${index}`)
+  const code = `return (bytes) => {
+    const { length } = bytes
+    let at = 0
+    ${steps.join('\n')}
+    if (at + 1 !== length || bytes[at] !== 0x7d) return
+    last.bytes = bytes
+    last.names = names
+    last.values = [${names.map((_, index) => `v${index}`).join()}]
+    return { ${fields.join()} }
+  }`
+  try {
+    // oxlint-disable-next-line typescript/no-implied-eval -- Names get into the code only as JSON strings and numbers.
+    const create = new Function('scalar', 'cursor', 'last', 'names', code) as (...parts: unknown[]) => Read
+    readers.set(id, create(scalar, cursor, last, names))
+  } catch (error) {
+    // Node can be started with --disallow-code-generation-from-strings.
+    if (!(error instanceof EvalError)) throw error
+  }
+  return readers.get(id)
+}
+
+function scalar(bytes: Uint8Array, start: number): unknown {
+  const first = bytes[start] ?? 0
+  if (first === QUOTE) return string(bytes, start + 1)
+  if (first > NINE) return literal(bytes, start)
+  if (first !== MINUS) return number(bytes, start)
+  const value = number(bytes, start + 1)
+  return value === undefined ? undefined : -value
+}
+
+function literal(bytes: Uint8Array, start: number): boolean | null | undefined {
+  const found = WORDS.find(({ word }) => word.every((byte, offset) => bytes[start + offset] === byte))
+  cursor.at = start + (found?.word.length ?? 0)
+  return found?.value
+}
+
+function number(bytes: Uint8Array, start: number): number | undefined {
+  const { length } = bytes
+  let at = start
+  let digits = 0
+  let point = -1
+  for (; at < length; at++) {
+    const byte = bytes[at] as number
+    if (byte >= ZERO && byte <= NINE) digits = 10 * digits + (byte - ZERO)
+    else if (byte === POINT && point < 0) point = at
+    else break
+  }
+  cursor.at = at
+  const whole = (point < 0 ? at : point) - start
+  if (whole === 0 || point === at - 1 || at - start > MAX_DIGITS) return undefined
+  if (whole > 1 && bytes[start] === ZERO) return undefined
+  // A small integer needs no allocation.
+  if (point < 0) return whole < 10 ? digits | 0 : digits
+  let scale = 1
+  for (let index = point + 1; index < at; index++) scale *= 10
+  return digits / scale
+}
+
+function string(bytes: Uint8Array, start: number): string | undefined {
+  for (let end = start; end < bytes.length; end++) {
+    const byte = bytes[end] as number
+    if (byte < 0x20 || byte >= 0x80 || byte === BACKSLASH) break
+    if (byte !== QUOTE) continue
+    cursor.at = end + 1
+    if (end - start > MAX_JOINED) return UTF8.decode(bytes.subarray(start, end))
+    let text = ''
+    for (let at = start; at < end; at++) text += String.fromCharCode(bytes[at] as number)
+    return text
+  }
+  return undefined
+}

@@ -1,0 +1,70 @@
+import { type Format, json, type PlainFormat } from '@millrace/client'
+import { objectReader, type Read, readScalar } from './reader.ts'
+import { SMALL_BYTES, writeSmall } from './writer.ts'
+
+/** How many lists of fields one topic or store can have readers for. */
+const MAX_SHAPES = 8
+/** After a value that did not fit, this many go to `json()` at once. So other data pays for few attempts. */
+const BACKOFF = 16
+
+/**
+ * Returns exactly what `json()` does, but faster for small values, for which `JSON.parse` and `JSON.stringify` take a
+ * large part of a task's time. Each topic and store has its own, which learns the fields that occur there.
+ */
+export class SmallJson implements PlainFormat<unknown> {
+  private readonly readers: Read[] = []
+  private skippedReads = 0
+  private skippedWrites = 0
+
+  /** Returns the format itself, unless it is `json()`. */
+  static for<T>(format: Format<T>): Format<T> {
+    return format === json() ? (new SmallJson() as Format<T>) : format
+  }
+
+  encode(value: unknown): Uint8Array {
+    if (this.skippedWrites > 0 && this.skippedWrites-- > 0) return json().encode(value)
+    const bytes = writeSmall(value)
+    if (bytes === undefined) this.skippedWrites = BACKOFF
+    return bytes ?? json().encode(value)
+  }
+
+  decode(bytes: Uint8Array): unknown {
+    if (bytes.length > SMALL_BYTES || (this.skippedReads > 0 && this.skippedReads-- > 0)) return json().decode(bytes)
+    const known = bytes[0] === 0x7b ? this.readObject(bytes) : readScalar(bytes)
+    if (known !== undefined) return known
+    const value = json().decode(bytes)
+    const read = this.readers.length < MAX_SHAPES && isFlat(value) ? objectReader(Object.keys(value)) : undefined
+    if (read === undefined || this.readers.includes(read)) this.skippedReads = BACKOFF
+    else this.readers.push(read)
+    return value
+  }
+
+  /** A reader that fits moves one place forward, so that the most frequent one is tried first. */
+  private readObject(bytes: Uint8Array): unknown {
+    const { readers } = this
+    for (let at = 0; at < readers.length; at++) {
+      const read = readers[at] as Read
+      const value = read(bytes)
+      if (value === undefined) continue
+      if (at > 0) [readers[at - 1], readers[at]] = [read, readers[at - 1] as Read]
+      return value
+    }
+    return undefined
+  }
+}
+
+function isScalar(value: unknown): boolean {
+  return typeof value === 'string' || typeof value === 'boolean' || value === null || Number.isFinite(value)
+}
+
+function isFlat(value: unknown): value is Readonly<Record<string, unknown>> {
+  if (typeof value !== 'object' || value?.constructor !== Object) return false
+  for (const name in value) if (!isScalar((value as Record<string, unknown>)[name])) return false
+  return true
+}
+
+/** Returns a copy of the value as it is after a round trip through JSON. */
+export function throughJson(value: unknown): unknown {
+  if (isScalar(value)) return value
+  return isFlat(value) ? { ...value } : JSON.parse(JSON.stringify(value))
+}
