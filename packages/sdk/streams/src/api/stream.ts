@@ -7,7 +7,7 @@ import type { StreamRecord, RecordFunction } from '../row.ts'
 import type { Emit } from '../steps/fixed-windows.ts'
 import type { JoinKind } from '../steps/stream-join.ts'
 import { branch, filter, flatMap, keyBy, map, merge, peek } from '../steps/stateless.ts'
-import { changes, mapTable, readMapped, type TableFunction } from '../steps/tables.ts'
+import { changes } from '../steps/tables.ts'
 import { type Aggregates, type AnyAggregates, combine, type ReversibleAggregates } from './aggregates.ts'
 import { type AsyncOptions, type PredictOptions, mapAsync, predict } from './async.ts'
 import { type Builder, type Origin, type TableOrigin, withSameKeys, type KeyOption } from './builder.ts'
@@ -36,6 +36,7 @@ import {
   aggregatedTable,
   filteredTable,
   groupedTable,
+  mappedTable,
   STATE,
   type StateOptions,
   storedTable,
@@ -137,9 +138,8 @@ export class Stream<K, V> {
   /** Aggregates all values of each key into a table: `{ n: count(), total: sum((order) => order.total) }`. */
   aggregate<R>(name: string, aggregates: Aggregates<V, R>, options: StateOptions = {}): Table<NonNullable<K>, R> {
     checkOptions('stream.aggregate', STATE, options)
-    const { ttl } = options
     const combined = combine(name, aggregates as AnyAggregates)
-    const origin = aggregatedTable<K, R>(this.builder, this.origin, { name, combined, ttl })
+    const origin = aggregatedTable<K, R>(this.builder, this.origin, { name, combined, ttl: options.ttl })
     return new Table(this.builder, origin) as Table<NonNullable<K>, R>
   }
 
@@ -305,9 +305,7 @@ export class Table<K, V> {
 
   /** Transforms the value of each key. A deleted key stays deleted. */
   map<R>(change: RecordFunction<K, V, R>): Table<K, R> {
-    const { builder, origin } = this
-    const input = builder.step({ type: 'map', inputs: [origin.input], create: mapTable(change as TableFunction) })
-    return new Table(builder, { ...origin, input, value: json<R>(), read: readMapped(origin.read, change) })
+    return new Table(this.builder, mappedTable(this.builder, this.origin, change))
   }
 
   /** A value for which `keep` returns false is treated as deleted. */

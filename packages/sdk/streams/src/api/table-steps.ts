@@ -10,7 +10,7 @@ import { type Expiry, expiryStores } from '../steps/expiry.ts'
 import { type GroupBy, groupBy, type Grouping } from '../steps/group-by.ts'
 import { isTrue } from '../steps/stateless.ts'
 import { type TableFilter, TableFilterOperator } from '../steps/table-filter.ts'
-import { readMapped, readStore, storeTable } from '../steps/tables.ts'
+import { mapTable, readMapped, readStore, storeTable, type TableFunction } from '../steps/tables.ts'
 import { plainKeys } from '../task/keys.ts'
 import { forState } from '../task/state-format.ts'
 import type { StoreSpec } from '../task/store.ts'
@@ -83,6 +83,15 @@ export function aggregatedTable<K, R>(
   })
   const read = readMapped(readStore<K, States>(name, expiry), (states) => result(states))
   return { ...source, key, value: json<R>(), input, read, reads: [name] }
+}
+
+export function mappedTable<K, V, R>(
+  builder: Builder,
+  table: TableOrigin<K, V>,
+  change: RecordFunction<K, V, R>,
+): TableOrigin<K, R> {
+  const input = builder.step({ type: 'map', inputs: [table.input], create: mapTable(change as TableFunction) })
+  return { ...table, input, value: json<R>(), read: readMapped(table.read, change) }
 }
 
 export function filteredTable<K, V>(

@@ -93,9 +93,9 @@ function adoptingStores(
   since: History['since'],
 ): string[] {
   return stores.flatMap(({ name, owner: step }) => {
-    const lacksRows = ({ adopting, version = 0 }: CommitMetadata): boolean =>
+    const isIncomplete = ({ adopting, version = 0 }: CommitMetadata): boolean =>
       step !== undefined && version >= (since[step] ?? 0) && (adopting?.includes(name) ?? true)
-    return commits.some(lacksRows) ? [name] : []
+    return commits.some(isIncomplete) ? [name] : []
   })
 }
 

@@ -43,7 +43,7 @@ export class EmittedRows<E extends Emission> {
   private readonly emitter: Emitter<E>
   private readonly emitted: Store<unknown, E>
   private readonly lookup: Lookup<unknown, unknown>
-  private readonly skipped = { hasFailed: false, lacksHeaders: false }
+  private readonly skipped = { hasFailed: false, needsHeaders: false }
 
   constructor(context: StepContext, emitter: Emitter<E>) {
     this.context = context
@@ -84,8 +84,8 @@ export class EmittedRows<E extends Emission> {
     for (const name of table.reads) yield* context.scan(name).each((key) => this.reconcile(key))
     // The deletion of a row does not arrive here if today's functions leave that row out.
     yield* context.scan(store).each((key) => this.reconcile(key))
-    if (!skipped.lacksHeaders) context.adopting.delete(store)
-    if (!skipped.hasFailed && !skipped.lacksHeaders) return
+    if (!skipped.needsHeaders) context.adopting.delete(store)
+    if (!skipped.hasFailed && !skipped.needsHeaders) return
     const why = skipped.hasFailed ? 'a function or format fails for them' : 'a function reads their headers'
     context.warn?.(
       `some rows of ${table.reads.join(' and ')} cannot be computed again for ${store}, because ${why}: they keep their results until they are written again`,
@@ -108,7 +108,7 @@ export class EmittedRows<E extends Emission> {
   /** Returns null if the state does not suffice to compute the row. */
   private recompute(key: unknown, before: E | null): { readonly row: Row; readonly after: E | null } | null {
     const { lookups } = this.context
-    lookups.hasFailed = lookups.lacksHeaders = false
+    lookups.hasFailed = lookups.needsHeaders = false
     const { value: found, error } = orNothing(() => {
       const { value = null, timestamp: time } = this.lookup(key)
       const timestamp = time > -Infinity ? time : this.emitted.entry(key).timestamp
@@ -116,8 +116,8 @@ export class EmittedRows<E extends Emission> {
       return { row, after: value === null ? null : this.emitter.project(new StoredRecord(row, lookups), before) }
     })
     if (error?.cause instanceof MillraceError && error.cause.code === 'IO_FAILED') throw error.cause
-    const { hasFailed, lacksHeaders } = this.context.lookups
-    if (lacksHeaders) this.skipped.lacksHeaders = true
+    const { hasFailed, needsHeaders } = this.context.lookups
+    if (needsHeaders) this.skipped.needsHeaders = true
     else if (hasFailed || error !== undefined) this.skipped.hasFailed = true
     else return found
     return null

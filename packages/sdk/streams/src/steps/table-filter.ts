@@ -57,9 +57,9 @@ export class TableFilterOperator {
   /** Returns undefined without a value, and if the filter fails or needs headers. */
   private passes(key: unknown, value: unknown, timestamp: number): boolean | undefined {
     if (value === null) return undefined
-    const lookups = { hasFailed: false, lacksHeaders: false }
+    const lookups = { hasFailed: false, needsHeaders: false }
     const selected = orNothing(() => this.filter.select(value, new StoredRecord({ key, value, timestamp }, lookups)))
-    return lookups.lacksHeaders || selected.error !== undefined ? undefined : selected.value !== null
+    return lookups.needsHeaders || selected.error !== undefined ? undefined : selected.value !== null
   }
 
   /** Records the keys that an earlier release has left out. */

@@ -139,7 +139,7 @@ export class StoredRecord<K, V> implements StreamRecord<K, V> {
   }
 
   get headers(): StreamRecord['headers'] {
-    this.#lookups.lacksHeaders = true
+    this.#lookups.needsHeaders = true
     return NO_HEADERS
   }
 }

@@ -31,7 +31,7 @@ export interface StepContext {
    */
   readonly adopting: Set<string>
   /** The lookups of this step set these flags when a function of a table throws, or reads headers, which are not stored. */
-  readonly lookups: { hasFailed: boolean; lacksHeaders: boolean }
+  readonly lookups: { hasFailed: boolean; needsHeaders: boolean }
   /** Timers in event time, or by another `clock`. The step must have a store from `timerStore` with this name. */
   timers(store: string, onTimer: OnTimer, clock?: TimerClock): Timers
   /** The watermark of the step, which includes its grace period: what ends at or before it is closed. It never moves back. */

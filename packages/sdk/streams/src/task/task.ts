@@ -264,7 +264,7 @@ export class Task {
       store: <K, V>(name: string) => (this.stores.get(name) ?? host.global(name)) as Store<K, V>,
       receiver: (name) => receivers.get(name) as Receive,
       adopting: this.adopting,
-      lookups: { hasFailed: false, lacksHeaders: false },
+      lookups: { hasFailed: false, needsHeaders: false },
       scan: (store) => this.scan(store, options),
       load: (job) => jobs.load(job),
       defer: (job) => jobs.addUrgent(followedBy(job, watermark.hold())),

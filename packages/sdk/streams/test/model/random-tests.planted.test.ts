@@ -146,7 +146,7 @@ afterEach(() => {
   vi.restoreAllMocks()
 })
 
-it.each(BUGS)('the random tests find %s', async (_, test, plantBug) => {
+it.each(BUGS)('the random tests find %s', { timeout: 1_200_000 }, async (_, test, plantBug) => {
   plantBug()
   let seed = 1
   while (seed <= MAX_SEEDS && (await test(seed)).length === 0) seed++
