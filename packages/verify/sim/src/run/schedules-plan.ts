@@ -78,7 +78,8 @@ function drawSteps(draw: Draw): SchedulesPlan['steps'] {
     forUs: draw.between(S / 10, draw.pick([1, 5]) * S),
   }))
   const compactions = draw.chance(60) ? [{ kind: 'compact-target', atUs: drawTime() } as const] : []
-  return [...moves, ...faults, ...compactions].toSorted((a, b) => a.atUs - b.atUs)
+  const switches = Array.from({ length: 30 }, () => ({ kind: 'switch-codec', atUs: drawTime() }) as const)
+  return [...moves, ...faults, ...compactions, ...switches].toSorted((a, b) => a.atUs - b.atUs)
 }
 
 const PROPERTIES = {

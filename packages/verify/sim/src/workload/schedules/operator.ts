@@ -16,7 +16,6 @@ import {
 const RETRY_MS = 300
 const TARGET_CONFIGS = {
   'max.message.bytes': String(MAX_MESSAGE_BYTES),
-  'compression.type': 'uncompressed',
   // The checks need every record, also after the target has become compacted.
   'min.compaction.lag.ms': String(1e15),
 }
@@ -35,6 +34,7 @@ export class ScheduleOperator {
   private readonly deps: ScheduleOperatorDeps
   private readonly client: Client
   private readonly compaction: Readonly<Record<string, string>>
+  private codecSwitches = 0
 
   constructor(deps: ScheduleOperatorDeps) {
     this.deps = deps
@@ -63,9 +63,12 @@ export class ScheduleOperator {
   async perform(kind: OperatorStep['kind']): Promise<void> {
     const { trace } = this.deps
     trace(kind)
-    await (kind === 'move-leader' ? this.moveLeader() : this.compactTarget()).catch((error: unknown) =>
-      trace(`${kind} fails: ${String(error)}`),
-    )
+    const steps = {
+      'move-leader': () => this.moveLeader(),
+      'switch-codec': () => this.switchCodec(),
+      'compact-target': () => this.compactTarget(),
+    }
+    await steps[kind]().catch((error: unknown) => trace(`${kind} fails: ${String(error)}`))
   }
 
   /** Waits until no record waits that is due before `endMs`. Resolves with the records of the schedule topic. */
@@ -112,6 +115,11 @@ export class ScheduleOperator {
       { partition: 0, replicas: [...replicas.slice(next), ...replicas.slice(0, next)] },
     ])
     await admin.electLeaders('preferred', [{ topic: SCHEDULE_TOPIC, partition: 0 }])
+  }
+
+  private async switchCodec(): Promise<void> {
+    const codec = this.codecSwitches++ % 2 === 0 ? 'uncompressed' : 'producer'
+    await this.client.admin.alterTopicConfigs(TARGET, { 'compression.type': codec })
   }
 
   private async compactTarget(): Promise<void> {

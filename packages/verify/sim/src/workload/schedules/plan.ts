@@ -11,6 +11,8 @@ export const PROGRAMS_HOST = 'programs'
 export type OperatorStep =
   /** Another replica becomes the leader of the schedule topic. */
   | { readonly kind: 'move-leader'; readonly atUs: number }
+  /** The target begins or ceases to decompress batches. While it does, it rejects large records that already wait. */
+  | { readonly kind: 'switch-codec'; readonly atUs: number }
   /** From then on the target rejects records without a key. */
   | { readonly kind: 'compact-target'; readonly atUs: number }
 

@@ -159,16 +159,19 @@ export class SchedulingPrograms {
     if (content === null) return sender.cancel({ topic: TARGET, scheduleId: id })
     const { dueMs, key, value, partition, timestamp } = content
     const delayMs = dueMs - process.wallMs()
-    return sender.send({
-      topic: TARGET,
-      scheduleId: id,
-      key,
-      value,
-      headers: { [SERIAL_HEADER]: String(serial) },
-      ...(delayMs >= 0 && draw.chance(50) ? { deliverAfter: delayMs } : { deliverAt: dueMs }),
-      ...(partition !== null && { partition }),
-      ...(timestamp !== null && { timestamp }),
-    })
+    return sender.send(
+      {
+        topic: TARGET,
+        scheduleId: id,
+        key,
+        value,
+        headers: { [SERIAL_HEADER]: String(serial) },
+        ...(delayMs >= 0 && draw.chance(50) ? { deliverAfter: delayMs } : { deliverAt: dueMs }),
+        ...(partition !== null && { partition }),
+        ...(timestamp !== null && { timestamp }),
+      },
+      { compression: (value?.length ?? 0) > MAX_MESSAGE_BYTES ? 'gzip' : 'none' },
+    )
   }
 
   private end(change: Change, outcome: Change['outcome'], error?: unknown): void {
@@ -182,8 +185,8 @@ export class SchedulingPrograms {
   private drawContent(): Content {
     const { draw } = this.deps
     const key = draw.chance(15) ? null : this.drawKey()
-    // It fits with compression, which the target removes. So only the broker can tell that it is too large.
-    const value = `value ${draw.between(0, 1e6)}`.padEnd(draw.chance(2) ? MAX_MESSAGE_BYTES + 1 : 0)
+    // It fits with compression, which the target may remove. So only the broker can tell that it is too large.
+    const value = `value ${draw.between(0, 1e6)}`.padEnd(draw.chance(10) ? MAX_MESSAGE_BYTES + 1 : 0)
     return {
       dueMs: this.drawDueMs(),
       key,
