@@ -38,6 +38,7 @@ const PAGES: readonly (readonly [address: string, hasMarkup: boolean])[] = [
   ['/brokers', false],
   ['/brokers/1', false],
   ['/clients', true],
+  ['/restore-points', false],
   ['/changes', true],
   ['/access', false],
   [`/nosuch${GROUP}`, false],

@@ -23,6 +23,7 @@ const MAIN: readonly Entry[] = [
 const CLUSTER: readonly Entry[] = [
   { menuItem: 'brokers', address: '/brokers', name: 'Brokers', key: 'B' },
   { menuItem: 'clients', address: '/clients', name: 'Clients', key: 'C' },
+  { menuItem: 'restore-points', address: '/restore-points', name: 'Restore points', key: 'R' },
   { menuItem: 'changes', address: '/changes', name: 'Audit log', key: 'H' },
   { menuItem: 'access', address: '/access', name: 'ACLs', key: 'A' },
 ]

@@ -15,6 +15,7 @@ export type MenuItem =
   | 'query'
   | 'brokers'
   | 'clients'
+  | 'restore-points'
   | 'changes'
   | 'access'
   | 'migration'

@@ -19,6 +19,8 @@ import type { Change, Page } from './page.ts'
 import { changeConnector } from './pipeline/connector-actions.ts'
 import { connectorPage, pipelinePage, taskPage } from './pipeline/pipeline-page.ts'
 import { queryPage, queryRowsPage, startQuery } from './query/query-page.ts'
+import { restorePointsPage } from './restore-points/restore-points-page.ts'
+import { undeleteTopic } from './restore-points/undelete.ts'
 import { schemasPage } from './schemas/schemas-page.ts'
 import { subjectPage } from './schemas/subject-page.ts'
 import { TOPIC_CHANGES, TOPIC_PAGES } from './topic/topic-pages.ts'
@@ -44,6 +46,7 @@ export const PAGES: readonly Page[] = [
   brokersPage,
   brokerPage,
   clientsPage,
+  restorePointsPage,
   changesPage,
   accessPage,
   migrationPage,
@@ -52,6 +55,7 @@ export const PAGES: readonly Page[] = [
 /** All changes that users can make. */
 export const CHANGES: readonly Change[] = [
   ...TOPIC_CHANGES,
+  undeleteTopic,
   startQuery,
   moveGroup,
   deleteGroup,

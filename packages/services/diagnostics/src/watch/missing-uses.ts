@@ -7,7 +7,7 @@ import { partialResults } from './refresh-context.ts'
 
 const GROUPS_PER_REQUEST = 50
 /** The client IDs of Millrace's tools, which look up whatever their user names. */
-const TOOL = /^(?:console|millrace-(?:cli|apply|migrate|migration))$/
+const TOOL = /^(?:(?:test-cluster-)?console|millrace-(?:cli|apply|migrate|migration))$/
 
 /** The other topics are created when they are first needed. */
 function mustExist(topic: string): boolean {

@@ -21,6 +21,8 @@ export function fixText(fix: string): Markup {
 
 /** Where the console shows more about a finding or can do something about it. */
 export function remedyLink({ kind, subject }: Finding): { readonly text: string; readonly address: string } | null {
+  if (kind === 'topic-missing' && subject?.type !== 'group')
+    return { text: 'Undelete…', address: buildUrl(['restore-points'], { undelete: subject?.name }) }
   if (subject === null) return kind === 'expires' ? { text: 'View certificates', address: '/access' } : null
   if (subject.offset !== undefined && subject.type === 'topic')
     return { text: 'View record', address: pageUrl(subject) }

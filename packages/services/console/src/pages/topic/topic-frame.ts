@@ -56,7 +56,11 @@ export async function resolveTopic({ params, snapshot, visitor }: PageRequest): 
   }
 }
 
-function unknownTopic(name: string, { topics }: ClusterSnapshot): PageError {
+function unknownTopic(name: string, { topics, findings }: ClusterSnapshot): PageError {
+  const missing = findings.find(
+    ({ kind, subject }) => kind === 'topic-missing' && subject?.type === 'topic' && subject.name === name,
+  )
+  if (missing !== undefined) return new PageError(404, missing.message, missing.fix)
   const similar = nearestName(name, topics.keys())
   const fix = similar === null ? 'All topics are in the list of topics.' : `Did you mean ${similar}?`
   return new PageError(404, `There is no topic ${name}, or you may not see it.`, fix)

@@ -20,6 +20,7 @@ import {
   PageError,
 } from '../../page.ts'
 import { sameTopic } from '../same-topic.ts'
+import { deletionRefusal, usersText } from './deletion-limits.ts'
 
 /** More partitions are only summed up. */
 const MAX_ROWS = 20
@@ -53,9 +54,10 @@ export async function recordsPanel(topic: TopicState, request: PageRequest): Pro
       })),
       effect:
         total > 0 &&
-        html`<b>${pluralize(total, 'record')}</b> of ${pluralize(deletions.length, 'partition')} are deleted. ${LOST}`,
+        html`<b>${pluralize(total, 'record')}</b> of ${pluralize(deletions.length, 'partition')} are deleted. ${LOST}
+          ${usersText(topic)}`,
       command: `millrace topic delete-records ${commandText(topic.name)} --before ${before}`,
-      refusal: rejectionReason(topic, total),
+      refusal: deletionRefusal(topic) ?? rejectionReason(topic, total),
       action: {
         address: buildUrl(['topics', topic.name, 'records', 'delete']),
         text: `Delete ${pluralize(total, 'record')}`,
@@ -67,8 +69,7 @@ export async function recordsPanel(topic: TopicState, request: PageRequest): Pro
   )
 }
 
-function rejectionReason({ isInternal, settings }: TopicState, total: number): string | null {
-  if (isInternal) return 'Not possible here: this is an internal topic.'
+function rejectionReason({ settings }: TopicState, total: number): string | null {
   const policy = settings.get('cleanup.policy') ?? 'delete'
   if (!policy.includes('delete')) return 'Not possible: the topic is compacted. To delete a key, produce a tombstone.'
   return total === 0 ? 'There is nothing to delete.' : null

@@ -1,14 +1,6 @@
-import {
-  commandText,
-  pluralize,
-  countText,
-  ErrorCode,
-  html,
-  type Markup,
-  scheduleTopic,
-  sizeText,
-} from '@millrace/base'
-import { KafkaError } from '@millrace/client'
+import { EventEmitter, once } from 'node:events'
+import { commandText, ErrorCode, html, type Markup, pluralize, scheduleTopic, sizeText } from '@millrace/base'
+import { type DeletionReport, KafkaError } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
 import { changePanel } from '../../change-panel.ts'
 import {
@@ -19,33 +11,33 @@ import {
   type PageRequest,
   PageError,
 } from '../../page.ts'
+import { startJob } from '../../restore-points/topic-job.ts'
+import { undeleteUrl } from '../../restore-points/undelete.ts'
 import { countRecords } from '../record-count.ts'
 import { sumRemoteBytes } from '../remote-size.ts'
 import { sameTopic } from '../same-topic.ts'
-
-const MAX_GROUPS = 5
+import { deletionRefusal, usersText } from './deletion-limits.ts'
 
 /** Shows what is lost with a topic. Its name must be typed. */
-export function deletionPanel(topic: TopicState, { visitor, snapshot }: PageRequest): Markup {
-  const { name, id, bytesOnDisks, groups, isInternal } = topic
+export function deletionPanel(topic: TopicState, { visitor, snapshot, query }: PageRequest): Markup {
+  const { name, id, bytesOnDisks } = topic
+  const skipsPoint = query['point'] === 'skip'
   const records = countRecords(topic)
   const remoteBytes = sumRemoteBytes(topic)
   const remote = remoteBytes === null ? '' : ` and ${sizeText(remoteBytes)} in tiered storage`
   const size = bytesOnDisks === null ? '' : `, ${sizeText(bytesOnDisks)} on disk${remote},`
-  const readers = [...groups.slice(0, MAX_GROUPS), ...(groups.length > MAX_GROUPS ? ['others'] : [])].join(', ')
   return changePanel(
     {
       title: `Delete topic ${name}`,
-      effect: html`Its ${records === null ? 'records' : pluralize(records, 'record')}${size} are deleted and cannot be
-      recovered.
+      effect: html`Its ${records === null ? 'records' : pluralize(records, 'record')}${size} are deleted.
       ${snapshot.topics.get(scheduleTopic(name))?.isInternal === true && 'So are the records that are scheduled for it.'}
-      ${groups.length > 0 && `${countText(groups.length)} ${groups.length === 1 ? 'group reads' : 'groups read'} it: ${readers}.`}`,
+      ${usersText(topic)} ${recoveryText(snapshot, { skipsPoint })}`,
       command: `millrace topic delete ${commandText(name)}`,
-      refusal: isInternal ? 'Not possible here: this is an internal topic.' : null,
+      refusal: deletionRefusal(topic),
       action: {
         address: buildUrl(['topics', name, 'delete']),
         text: 'Delete topic',
-        fields: { id },
+        fields: { id, ...(skipsPoint && { point: 'skip' }) },
         asks: html`<div class="bar">
           <label for="name">Type the topic name to confirm</label>
           <input id="name" name="name" class="grow mono" autocomplete="off" required autofocus />
@@ -55,6 +47,13 @@ export function deletionPanel(topic: TopicState, { visitor, snapshot }: PageRequ
     },
     visitor,
   )
+}
+
+function recoveryText({ backup }: PageRequest['snapshot'], { skipsPoint }: { readonly skipsPoint: boolean }): string {
+  if (skipsPoint) return 'No restore point is taken, so records that no earlier one has cannot be recovered.'
+  // A user who may not describe the cluster does not see its backups either.
+  if (backup === undefined) return 'Unless the cluster has a bucket, the records cannot be recovered.'
+  return 'A restore point is taken first, from which you can undelete the topic until that point expires.'
 }
 
 export const deleteTopic: Change = { path: '/topics/:topic/delete', make: remove }
@@ -69,6 +68,8 @@ async function remove(request: ChangeRequest): Promise<ChangeResult> {
       `The name that you typed is not ${name}, so the topic was not deleted.`,
       'Go back and type it again.',
     )
+  if (form['point'] !== 'skip' && (await startSafeDeletion(request, { name, id })))
+    return { message: null, to: '/restore-points' }
   const { admin } = visitor.client
   // By its id, because a new topic could get the name at this moment. Old brokers only know names.
   await admin.deleteTopic({ topicId: id }).catch((error: unknown) => {
@@ -76,4 +77,36 @@ async function remove(request: ChangeRequest): Promise<ChangeResult> {
     return admin.deleteTopic(name)
   })
   return { message: `Deleted topic ${name}. It disappears from lists within 10 seconds.`, to: '/topics' }
+}
+
+/** Resolves with false if the cluster has no bucket. Otherwise the page of restore points shows how the deletion ends. */
+async function startSafeDeletion(
+  { visitor }: ChangeRequest,
+  { name, id }: Pick<TopicState, 'name' | 'id'>,
+): Promise<boolean> {
+  const progress = new EventEmitter<{ progress: [string] }>()
+  const onProgress = (text: string): void => void progress.emit('progress', text)
+  const deletion = visitor.client.admin.backUpAndDeleteTopic(name, { topicId: id, onProgress })
+  // Only a cluster with a bucket reports progress.
+  const hasBucket = await Promise.race([
+    deletion.then((report) => report.hasBucket),
+    once(progress, 'progress').then(() => true),
+  ])
+  if (hasBucket)
+    startJob(visitor, `Deleting topic ${name}`, (show) => {
+      progress.on('progress', show)
+      return deletion.then(describeDeletion)
+    })
+  return hasBucket
+}
+
+function describeDeletion({ name, problem }: DeletionReport): Markup {
+  if (problem === null)
+    return html`<p class="note" role="status">
+      Deleted topic ${name} after a restore point. <a href="${undeleteUrl(name)}">Undelete…</a>
+    </p>`
+  const address = buildUrl(['topics', name, 'partitions'], { change: 'topic', point: 'skip' })
+  return html`<p class="note err" role="alert">
+    Topic ${name} was not deleted: ${problem}. <a href="${address}">Delete it without a restore point…</a>
+  </p>`
 }

@@ -1,0 +1,19 @@
+import { countText } from '@millrace/base'
+import type { TopicState } from '@millrace/diagnostics'
+import { DELETE_PROTECTION, parseBoolean } from '@millrace/settings'
+
+const MAX_GROUPS = 5
+
+/** Why the console deletes neither a topic nor its records; null if it may. */
+export function deletionRefusal({ isInternal, settings }: TopicState): string | null {
+  if (isInternal) return 'Not possible here: this is an internal topic.'
+  if (!parseBoolean(settings.get(DELETE_PROTECTION) ?? '')) return null
+  return `Not possible: the topic has ${DELETE_PROTECTION}=true. Change that in its configuration first.`
+}
+
+/** Says who uses a topic; empty if nobody does. */
+export function usersText({ groups, recordsPerSecond }: TopicState): string {
+  const names = [...groups.slice(0, MAX_GROUPS), ...(groups.length > MAX_GROUPS ? ['others'] : [])].join(', ')
+  const readers = `${countText(groups.length)} ${groups.length === 1 ? 'group reads' : 'groups read'} the topic: ${names}. `
+  return (groups.length > 0 ? readers : '') + ((recordsPerSecond ?? 0) > 0 ? 'Producers are writing to it.' : '')
+}

@@ -1,0 +1,82 @@
+import { createClient } from '@millrace/client'
+import { createTestCluster } from '@millrace/testing'
+import { afterAll, expect, test, vi } from 'vitest'
+import { restorePointsPage } from '../src/pages/restore-points/restore-points-page.ts'
+import { undeleteTopic } from '../src/pages/restore-points/undelete.ts'
+import { deleteTopic } from '../src/pages/topic/partitions/delete-topic.ts'
+import { partitionsPage } from '../src/pages/topic/partitions/partitions-page.ts'
+import { Visitor } from '../src/visitors/visitor.ts'
+import { requestFor, textOf } from './pages.ts'
+import { snapshot, topic } from './snapshot.ts'
+
+const cluster = await createTestCluster({
+  tieredStorage: true,
+  timeoutMs: 60_000,
+  users: { ann: 'pass' },
+  acls: [],
+  properties: { 'changes.topic.enable': 'true' },
+  topics: { orders: { records: [{ value: 'first' }] }, scratch: { configs: { 'backup.enable': 'false' } } },
+})
+afterAll(() => cluster.close())
+const { admin } = cluster.client
+const request = requestFor(snapshot(), {
+  visitor: new Visitor({ name: null, client: cluster.client, mayChange: true }),
+})
+
+/** The text of the page when its job has ended. */
+function open(query = {}, visitor = request.visitor): Promise<string> {
+  return vi.waitFor(async () => {
+    const view = await restorePointsPage.show({ ...request, query, visitor })
+    expect(view.data).toMatchObject({ isRunning: false })
+    return textOf(view)
+  }, 60_000)
+}
+
+async function remove(name: string, fields = {}): Promise<void> {
+  const { topicId: id } = await admin.describeTopic(name)
+  await deleteTopic.make({ ...request, params: { topic: name }, form: { id, name, ...fields } })
+}
+
+test('a topic that the console has deleted is listed, and comes back with its records and offsets', async () => {
+  await admin.groups.alterOffsets('billing', [{ topic: 'orders', partition: 0, offset: 1 }])
+  await remove('orders')
+  await expect
+    .poll(open, { timeout: 30_000 })
+    .toMatch(/Deleted topic orders after a restore point.*Recently deleted topics.* orders/)
+  expect(await open({ undelete: 'orders' })).toMatch(/No record is missing.*the position of group billing/)
+  await expect(admin.describeTopic('orders')).rejects.toThrow('orders')
+
+  await undeleteTopic.make({ ...request, form: { topic: 'orders' } })
+  expect(await open()).toContain('Undeleted topic orders')
+  expect(await open()).not.toContain('Recently deleted')
+  expect(await cluster.records('orders')).toHaveLength(1)
+  expect(await admin.groups.offsets('billing')).toMatchObject([{ offset: 1 }])
+})
+
+test('without a restore point, a topic is deleted only after a second confirmation', async () => {
+  await remove('scratch')
+  expect(await open()).toMatch(/Topic scratch was not deleted.*Delete it without a restore point/)
+  await remove('scratch', { point: 'skip' })
+  await expect(admin.describeTopic('scratch')).rejects.toThrow('scratch')
+})
+
+test('the page says why an undelete is not possible, or has failed', async () => {
+  expect(await open({ undelete: 'never' })).toContain('Not possible:')
+  await undeleteTopic.make({ ...request, form: { topic: 'never' } })
+  expect(await open()).toContain('Undeleting topic never has failed')
+})
+
+test('a user without permissions sees neither the points nor the jobs of others', async () => {
+  await using client = createClient(cluster.login('ann').connection)
+  const text = await open({}, new Visitor({ name: 'ann', client, mayChange: true }))
+  expect(text).toMatch(/^No restore points are available. You are not authorized/)
+})
+
+test('a protected topic has no button that deletes it', async () => {
+  const safe = { ...topic('safe'), settings: new Map([['delete.protection', 'true']]) }
+  const view = await partitionsPage.show(
+    requestFor(snapshot({ topics: [safe] }), { params: { topic: 'safe' }, query: { change: 'topic' } }),
+  )
+  expect(textOf(view)).toContain('Not possible: the topic has delete.protection=true')
+  expect(view.main.text).not.toContain('method="post"')
+})
