@@ -46,7 +46,9 @@ export async function confirm(options: ConfirmOptions, confirmation: Confirmatio
 /** Asks on standard error. The end of the input counts as no. */
 export async function askYesOrNo(question: string, signal?: AbortSignal): Promise<boolean> {
   printError(`${displayName(question)} [y/N] `)
-  const lines = createInterface({ input: commandProcess().stdin, signal })
+  const { stdin } = commandProcess()
+  if (stdin.readableEnded) return false
+  const lines = createInterface({ input: stdin, signal })
   const { value = '' } = await lines[Symbol.asyncIterator]().next()
   lines.close()
   return /^y(es)?$/i.test(value.trim())

@@ -24,7 +24,7 @@ const SAMPLED_PARTITIONS = 50
 export async function topicDeletionEffects(client: Client, topic: TopicMetadata): Promise<readonly string[]> {
   const { admin } = client
   const { name, partitions } = topic
-  await rejectProtected(admin, scheduleTarget(name) ?? name)
+  await rejectProtected(admin, name)
   const all = partitions.map(({ partition }) => ({ topic: name, partition }))
   const ends = await boundaryOffsets(admin, all, 'latest').catch(() => null)
   const deletions = ends?.map(({ partition, offset }) => ({ topic: name, partition, before: offset })) ?? []
@@ -61,7 +61,9 @@ export async function requireSameTopic(admin: Admin, { name, topicId }: TopicMet
   })
 }
 
-async function rejectProtected(admin: Admin, topic: string): Promise<void> {
+/** Rejects with the command that lifts the protection. The cluster refuses in any case, also if this user cannot tell. */
+export async function rejectProtected(admin: Admin, name: string): Promise<void> {
+  const topic = scheduleTarget(name) ?? name
   const configs = await admin.topicConfigs(topic).catch(() => [])
   if (!configs.some(({ name, value }) => name === DELETE_PROTECTION && parseBoolean(value ?? ''))) return
   throw new MillraceError('REQUEST_REFUSED', `Topic ${topic} has ${DELETE_PROTECTION}=true.`, {

@@ -111,3 +111,25 @@ test('no command or call deletes a protected topic, its schedule or its records'
   await script('topic alter safe --config delete.protection=false')
   expect(await script('topic delete safe')).toMatchObject({ code: 0 })
 })
+
+test('with a bucket, a deletion that gets no restore point needs a second answer', async () => {
+  const topics = { scratch: { configs: { 'backup.enable': 'false' } }, orders: {} }
+  await using backedUp = await createTestCluster({ tieredStorage: true, topics, timeoutMs: 60_000 })
+  const remove = (topic: string, stdin: ReturnType<typeof input>) =>
+    start(['topic', 'delete', topic, ...connectTo(backedUp)], { stdin, terminal })
+  for (const [typed, code] of [
+    ['n\n', 1],
+    ['y\n', 0],
+  ] as const) {
+    const stdin = openInput('y\n')
+    const command = remove('scratch', stdin)
+    await command.stderr.until('Delete it anyway?')
+    stdin.write(typed)
+    expect(await command.ended).toMatchObject({ code })
+  }
+  expect(await remove('scratch', input([])).ended).toMatchObject({ code: 1 })
+  expect(await remove('orders', input(['y\n'])).ended).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining('millrace topic undelete orders'),
+  })
+})

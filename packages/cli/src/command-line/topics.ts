@@ -66,7 +66,7 @@ export function addTopic(program: Command): void {
     .action(async (name, options) => (await import('../commands/delete-records.ts')).deleteRecords(name, options))
   withCluster(withConfirmation(topic.command('delete <name>')))
     .description('delete a topic and its records')
-    .action(async (name, options) => (await load()).deleteTopic(name, options))
+    .action(async (name, options) => (await import('../commands/topic-delete.ts')).deleteTopic(name, options))
   addUndelete(topic)
 }
 

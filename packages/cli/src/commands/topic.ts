@@ -3,15 +3,13 @@ import { commandText, durationText, ErrorCode, inheritingCompanions, pluralize, 
 import { type Client, isAuthorizationError, KafkaError, type RemoteLog, type TopicMetadata } from '@millrace/client'
 import { parseBoolean } from '@millrace/settings'
 import { newReplicas } from '../balance/replication-factor.ts'
-import { confirm, type ConfirmOptions, showsEffects } from '../confirm.ts'
+import { confirm, type ConfirmOptions } from '../confirm.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { partlyDone, UsageError } from '../failure.ts'
 import { note, print, printError, printJson, printTable, displayName } from '../output.ts'
 import { withProgramName } from '../program-name.ts'
 import { changeLine, parseChanges, previewChanges, type SettingOptions } from '../setting-changes.ts'
 import { parseSettings } from '../setting-units.ts'
-import { requireSameTopic, topicDeletionEffects } from '../topic-effects.ts'
-import { deleteWithPoint } from './undelete.ts'
 
 interface CreateOptions extends ClusterOptions {
   readonly partitions?: number
@@ -292,19 +290,4 @@ async function checkFactor(
       `Topic ${topic} needs ${min} replicas in sync for a write with acks=all (min.insync.replicas), so it cannot have ${factor}.`,
       `Lower that setting in the same command: --config min.insync.replicas=${factor}`,
     )
-}
-
-export async function deleteTopic(name: string, options: ClusterOptions & ConfirmOptions): Promise<void> {
-  await withClient(options, async (client) => {
-    const { admin } = client
-    if (showsEffects(options)) {
-      const topic = await admin.describeTopic(name)
-      const effects = () => topicDeletionEffects(client, topic)
-      if (!(await confirm(options, { question: `Delete topic ${name}?`, effects }))) return
-      await requireSameTopic(admin, topic)
-    }
-    await deleteWithPoint(admin, name)
-    if (options.json === true) printJson({ topic: name, deleted: true })
-    else print(`Deleted topic ${name}.\n`)
-  })
 }

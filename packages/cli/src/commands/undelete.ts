@@ -1,19 +1,11 @@
 import { isoTime, sizeText } from '@millrace/base'
-import type { Client, UndeleteOptions, UndeleteReport } from '@millrace/client'
+import type { UndeleteOptions, UndeleteReport } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../connect.ts'
-import { note, print, printJson, printTable } from '../output.ts'
+import { print, printJson, printTable } from '../output.ts'
 import { pointTime, printList, progressLines } from './restore.ts'
 
 interface Options extends ClusterOptions, Pick<UndeleteOptions, 'dryRun' | 'maxReplicationFactor'> {
   readonly at?: string
-}
-
-/** Deletes a topic after a restore point, or without one if none can be taken. */
-export async function deleteWithPoint(admin: Client['admin'], name: string): Promise<void> {
-  const { problem, hasBucket } = await admin.backUpAndDeleteTopic(name, { onProgress: progressLines() })
-  if (problem === null) return note(`To bring it back, run: millrace topic undelete ${name}`)
-  if (hasBucket) note(`No last restore point was taken of topic ${name}: ${problem}.`)
-  await admin.deleteTopic(name)
 }
 
 export async function undelete(name: string, options: Options): Promise<void> {

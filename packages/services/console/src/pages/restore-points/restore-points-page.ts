@@ -48,7 +48,7 @@ async function show(request: PageRequest): Promise<PageView> {
     title: TITLE,
     main: html`<h1>The bucket has ${pluralize(points.length, 'restore point')}.</h1>
       ${backup !== null && html`<p>${backupText(backup)} ${backup.failure !== null && `The last attempt failed: ${backup.failure}`}</p>`}
-      ${wanted === '' ? notes : await undeletePanel(wanted, request)}
+      <div class="gap">${wanted === '' ? notes : await undeletePanel(wanted, request)}</div>
       <form class="bar gap" action="/restore-points">
         <label for="undelete">Undelete a topic</label>
         <input id="undelete" name="undelete" class="grow" placeholder="Its name" required />
