@@ -19,9 +19,22 @@ export class Node {
   durable = Buffer.alloc(0)
   size = 0
   modifiedMs = 0
+  #dropped = { from: 0, to: 0 }
 
   get content(): Buffer {
     return this.volatile.subarray(0, this.size)
+  }
+
+  /** Like Linux after a failed sync, it keeps the unsynced appends readable, but no later sync writes them. */
+  dropDirtyPages(): void {
+    this.#dropped = { from: this.durable.length, to: this.size }
+  }
+
+  /** Returns what is on disk after a sync that begins now. */
+  synced(): Buffer<ArrayBuffer> {
+    const { from, to } = this.#dropped
+    const content = Buffer.from(this.content)
+    return from < to ? content.fill(0, from, to) : content
   }
 
   /** Durable at once. */
@@ -31,6 +44,7 @@ export class Node {
     this.volatile.set(bytes, at)
     if (end > this.durable.length) this.durable = Buffer.concat([this.durable, Buffer.alloc(end - this.durable.length)])
     this.durable.set(bytes, at)
+    if (at <= this.#dropped.from) this.#dropped.from = Math.max(this.#dropped.from, end)
   }
 
   resize(size: number): void {
@@ -41,6 +55,7 @@ export class Node {
     }
     if (size > this.size) this.volatile.fill(0, this.size, size)
     this.size = size
+    this.#dropped.to = Math.min(this.#dropped.to, size)
   }
 }
 
@@ -472,7 +487,7 @@ class SimFile implements File {
 
   sync(done: Done<void>): void {
     if (this.closed) return this.disk.later(done, () => this.refuse())
-    const content = Buffer.from(this.node.content)
+    const content = this.node.synced()
     this.disk.syncs++
     this.disk.later(done, () => {
       this.disk.checkHang('sync', this.path)

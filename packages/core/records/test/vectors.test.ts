@@ -1,4 +1,5 @@
 import { ErrorCode } from '@millrace/base'
+import { crc32c as native } from '@node-rs/crc32'
 import { describe, expect, it } from 'vitest'
 import { portableCrc32c } from '../src/crc.ts'
 import * as records from '../src/index.ts'
@@ -21,6 +22,13 @@ describe('bytes from other programs', () => {
   it('CRC-32C is the same without native code', () => {
     expect(portableCrc32c(bytesOf('123456789'))).toBe(0xe3069283)
     expect(portableCrc32c(bytesOf('56789'), records.crc32c(bytesOf('1234')))).toBe(0xe3069283)
+  })
+
+  it('CRC-32C of a short range is that of the native code, also if the range exceeds the bytes', () => {
+    const bytes = Uint8Array.from({ length: 303 }, (_, at) => at * 167 + 13).subarray(3)
+    for (const from of [0, 1, 21, 200, 300])
+      for (let to = from; to < from + 260; to++)
+        expect(records.crc32c(bytes, from, to)).toBe(native(bytes.subarray(from, to)))
   })
 
   it('a batch of two records is read field by field', () => {

@@ -2,7 +2,7 @@ import { isRecyclable, overrideLimits } from '@millrace/base'
 import { crcMatches } from '@millrace/records'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { FollowerStream } from '../../src/replication/follower-stream.ts'
-import { batchOf } from '../cluster.ts'
+import { batchOf, SETTINGS } from '../cluster.ts'
 import { VirtualCluster } from '../virtual-cluster.ts'
 
 beforeEach(() => {
@@ -13,7 +13,7 @@ afterEach(() => vi.restoreAllMocks())
 
 /** The follower needs a second for each sync of partition 0. The simulated network overwrites recycled frames. */
 async function started() {
-  const cluster = new VirtualCluster('frames', 2)
+  const cluster = new VirtualCluster('frames', 2, new Map(), { ...SETTINGS, replicaLagTimeMaxMs: 30_000 })
   const brokers = [1, 2]
   await cluster.topic('t', [brokers, brokers])
   for (const partition of [0, 1]) await cluster.produce(1, 't', partition)
@@ -53,4 +53,21 @@ it('small batches that wait for the disk do not keep the traffic of other partit
   expect([cluster.named(2, 't', 1).log.endOffset, heldFrames()]).toEqual([31, 1])
   await cluster.pass(8000)
   expect([heldFrames(), intactBatches()]).toEqual([0, 33])
+})
+
+it.each([0, 1200, 2400])('what a follower has acknowledged survives a power cut after %i ms', async (ms) => {
+  const { cluster, send } = await started()
+  for (const size of [10, 4000, 4000, 10, 4000, 10]) await send(size, 1800)
+  await cluster.pass(ms)
+  const committed = [0, 1].map((partition) => cluster.named(1, 't', partition).machine.highWatermark)
+  cluster.hardware(2).kill(true)
+  cluster.kill(2)
+  cluster.links('cut', 'b2', ['b1'])
+  cluster.setPersistentFault(2, null)
+  cluster.start(2)
+  await cluster.pass(3000)
+  for (const [partition, end] of committed.entries()) {
+    const { log } = cluster.named(2, 't', partition)
+    expect([log.quarantined, end > 1, log.endOffset >= end]).toEqual([null, true, true])
+  }
 })

@@ -1,3 +1,4 @@
+import { overrideLimits } from '@millrace/base'
 import { describe, expect, it } from 'vitest'
 import type { PartitionLog } from '../../src/index.ts'
 import { BatchList } from '../batch-list.ts'
@@ -64,6 +65,24 @@ describe('producer snapshots', () => {
     expect(names(opened)).toEqual([4, 8].map(nameOf))
     stop(opened)
     expect(names(opened)).toEqual([4, 8, 10].map(nameOf))
+  })
+
+  it.each([
+    { what: 'fast large', largeAppendBytes: 900, pauseUs: 100_000, offsets: [2, 8, 16] },
+    { what: 'slow large', largeAppendBytes: 900, pauseUs: 600_000, offsets: [2, 4, 6, 8, 10, 12, 14, 16, 18] },
+    { what: 'fast small', largeAppendBytes: 2000, pauseUs: 100_000, offsets: [2, 4, 6, 8, 10, 12, 14, 16, 18] },
+  ])('are written at $offsets by $what appends', ({ largeAppendBytes, pauseUs, offsets }) => {
+    const producerSnapshotIntervalBytes = 2 * batchAt({ at: 0, bytes: 900 }).length
+    using _ = overrideLimits({ largeAppendBytes, producerSnapshotIntervalBytes })
+    const opened = withLog()
+    opened.log.configure({ ...SMALL, segmentBytes: 1 << 20 })
+    for (let i = 0; i < 19; i++) {
+      append(opened.log, 1)
+      opened.world.run(pauseUs)
+    }
+    expect(names(opened)).toEqual(offsets.map(nameOf))
+    opened.world.kill()
+    expect(listOfLog(reopen(opened).log).offsets).toEqual(numbers(19))
   })
 
   it('make reading the log unnecessary after a clean shutdown', () => {
