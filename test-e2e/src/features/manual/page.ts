@@ -9,6 +9,8 @@ export type Page =
   | 'cores'
   | 'disks'
   | 'backups'
+  | 'restore'
+  | 'upgrade'
   | 'failures'
   | 'topics-and-groups'
   | 'security'

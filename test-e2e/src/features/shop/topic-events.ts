@@ -1,6 +1,7 @@
 // Changes of topics and schemas.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { expect } from 'vitest'
 import { type Service, TOPICS } from '../../../../examples/shop/src/layout.ts'
@@ -9,6 +10,7 @@ import { type Deployment, until } from './deployment.ts'
 import type { ShopEvent } from './event.ts'
 
 const ADDED_PARTITIONS = 3
+const ABSENT_MS = 5000
 const WRITERS: Readonly<Record<string, Service>> = {
   customers: 'customers',
   orders: 'checkout',
@@ -97,8 +99,30 @@ async function schemaIdAt({ client }: Site, { partition, offset }: Position): Pr
   throw new Error(`orders-${partition} has no offset ${offset}`)
 }
 
+/** The topic is gone for longer than clients wait for one. Nobody touches a service. */
+function undeleted(topic: string): ShopEvent {
+  return {
+    name: `undelete-${topic}`,
+    exclusive: ['node', 'drain', 'cutover'],
+    run: async (deployment, others) => {
+      const { site } = deployment
+      await others
+      // An earlier event may have upgraded the cluster.
+      await site.client.admin.configs.alter([{ type: 'broker', changes: { 'log.backup.enable': 'true' } }])
+      await site.run('upgrade', 'millrace cluster finalize', { ' --dry-run': '' })
+      await site.run('restore', 'millrace topic delete orders', { orders: topic })
+      await sleep(ABSENT_MS)
+      expect(await deployment.topics()).not.toContain(topic)
+      expect(await site.run('restore', 'millrace topic undelete orders', { orders: topic })).toContain(
+        'No record is missing',
+      )
+    },
+  }
+}
+
 export const TOPIC_EVENTS: readonly ShopEvent[] = [
   ...TOPICS.map(({ name }) => partitionsAdded(name)),
   settingsChanged,
   schemaEvolved,
+  ...TOPICS.map(({ name }) => undeleted(name)),
 ]
