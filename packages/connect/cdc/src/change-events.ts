@@ -155,6 +155,13 @@ export function eventProblems(config: EventConfig, properties: Properties): read
   check('signal.data.collection', () => new SignalTable(config))
   for (const [key, list] of Object.entries(properties))
     if (key.startsWith('column.')) check(key, () => new ColumnRules(config, { [key]: list }))
+  for (const key of Object.keys(properties))
+    if (key.startsWith('column.mask.') && !isRule(key))
+      problems.push({
+        key,
+        message:
+          'This setting would mask nothing. Name it column.mask.with.N.chars, or column.mask.hash.v2.ALGORITHM.with.salt.SALT.',
+      })
   for (const key of UNSUPPORTED)
     if (config[key]) problems.push({ key, message: `${key} requires Java classes. Use transforms instead.` })
   return problems

@@ -14,12 +14,16 @@ export interface MappedColumn {
 }
 
 interface Rule {
+  readonly order: number
   /** Whether the rule applies to a column: `name` is SCHEMA.TABLE.COLUMN. */
   readonly matches: (name: string, column: Column) => boolean
   readonly apply: (column: Column) => MappedColumn
 }
 
-/** The first matching rule applies, in Debezium's order: truncation, masks, source type propagation, hashes. */
+/** The rules that hide a value come first, so that no other rule can expose it. */
+const PRECEDENCE = { mask: 0, hash: 1, hashV2: 2, truncation: 3, sourceType: 4 } as const
+
+/** Applies to each column the first rule that matches it. */
 export class ColumnRules {
   private readonly rules: readonly Rule[]
   /** The placeholder for a value that the database did not send. */
@@ -31,15 +35,25 @@ export class ColumnRules {
       const made = parseRule(key)
       if (made === null) return []
       const pattern = compilePattern(list)
-      return [{ order: made.order, rule: { matches: (name: string) => pattern(name), apply: made.apply } }]
+      return [{ ...made, matches: (name: string) => pattern(name) }]
     })
     const columns = compilePattern(config['column.propagate.source.type'])
     const types = compilePattern(config['datatype.propagate.source.type'])
     const typed: Rule = {
+      order: PRECEDENCE.sourceType,
       matches: (name, { type }) => columns(name) || types(type.name) || types(typePath(name, type.name)),
       apply: withSourceType,
     }
-    this.rules = [...named, { order: 2, rule: typed }].toSorted((a, b) => a.order - b.order).map(({ rule }) => rule)
+    this.rules = [...named, typed].toSorted((a, b) => a.order - b.order)
+  }
+
+  /** Throws if a mask matches this column of the record key. Masked keys would no longer identify their rows. */
+  checkKey(path: readonly string[], column: Column): void {
+    const name = [...path, column.name].join('.')
+    if (!this.rules.some((rule) => rule.order < PRECEDENCE.truncation && rule.matches(name, column))) return
+    throw new Error(
+      `The column ${name} is masked, but the record key would have it in clear text. Name other columns in message.key.columns, or narrow the mask's pattern.`,
+    )
   }
 
   apply(path: readonly string[], column: Column): MappedColumn {
@@ -72,15 +86,18 @@ export function isRule(key: string): boolean {
   return [TRUNCATED, MASKED, HASHED].some((pattern) => pattern.test(key))
 }
 
-function parseRule(key: string): { readonly order: number; readonly apply: Rule['apply'] } | null {
+function parseRule(key: string): Omit<Rule, 'matches'> | null {
   const [, limit] = TRUNCATED.exec(key) ?? []
-  if (limit !== undefined) return { order: 0, apply: truncateRule(Number(limit)) }
+  if (limit !== undefined) return { order: PRECEDENCE.truncation, apply: truncateRule(Number(limit)) }
   const [, length] = MASKED.exec(key) ?? []
-  if (length !== undefined) return { order: 1, apply: maskRule('*'.repeat(Number(length))) }
+  if (length !== undefined) return { order: PRECEDENCE.mask, apply: maskRule('*'.repeat(Number(length))) }
   const [, version, algorithm, salt] = HASHED.exec(key) ?? []
   if (algorithm === undefined || salt === undefined) return null
   createHash(algorithm)
-  return { order: version === undefined ? 3 : 4, apply: hashRule(algorithm, salt, version === undefined) }
+  return {
+    order: version === undefined ? PRECEDENCE.hash : PRECEDENCE.hashV2,
+    apply: hashRule(algorithm, salt, version === undefined),
+  }
 }
 
 function truncateRule(max: number): Rule['apply'] {

@@ -53,6 +53,7 @@ export class TableEvents {
     this.topic = topicName([config['topic.prefix'], ...table.path].join(config['topic.delimiter']))
     this.columnCount = table.columns.length
     this.keyColumns = settings.keyOf(table)
+    for (const column of this.keyColumns) settings.rules.checkKey(table.path, column)
     this.capturedKey = this.keyColumns.map((column) => this.captureColumn(column, column.schema))
     this.keySchema = this.capturedKey.length === 0 ? null : struct(this.schemaName('Key'), toFields(this.capturedKey))
     const included = table.columns.filter(({ name }) => settings.includesColumn([...table.path, name].join('.')))

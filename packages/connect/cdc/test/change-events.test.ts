@@ -205,6 +205,23 @@ describe('masks', () => {
     }
   })
 
+  describe.each(['with.3.chars', 'hash.SHA-256.with.salt.x', 'hash.v2.SHA-256.with.salt.x'])('%s', (kind) => {
+    const mask = { [`column.mask.${kind}`]: 'public.orders.note' }
+
+    it.each([
+      'column.truncate.to.10.chars',
+      'column.truncate.to.99.chars',
+      'column.propagate.source.type',
+      'datatype.propagate.source.type',
+    ])('win over %s', (other) => {
+      expect(noteOf({ [other]: '.*', ...mask }, 'secret')).toBe(noteOf(mask, 'secret'))
+    })
+
+    it('refuse a column that the record key would expose', () => {
+      expect(() => noteOf({ ...mask, 'message.key.columns': 'public.orders:note' }, 'secret')).toThrow('clear text')
+    })
+  })
+
   it('refuse a column that they cannot hide', () => {
     expect(() =>
       recordsOf({ 'column.mask.with.3.chars': 'public.orders.amount' }, { operation: 'c', after: ROW }),
@@ -232,6 +249,7 @@ describe('the check of a configuration', () => {
     expect(problemsOf({ 'table.include.list': '(' })).toEqual(['table.include.list'])
     expect(problemsOf({ 'table.include.list': 'a', 'table.exclude.list': 'b' })).toEqual(['table.exclude.list'])
     expect(problemsOf({ 'message.key.columns': 'orders' })).toEqual(['message.key.columns'])
+    expect(problemsOf({ 'column.mask.with.chars': 'a' })).toEqual(['column.mask.with.chars'])
     expect(problemsOf({ 'column.mask.hash.v2.SHA-7.with.salt.x': 'a' })).toEqual([
       'column.mask.hash.v2.SHA-7.with.salt.x',
     ])
