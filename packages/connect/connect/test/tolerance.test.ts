@@ -33,6 +33,12 @@ const FAULTS: readonly Input[] = [
   { timestamp: 2 ** 50 },
 ]
 
+const STRICT_TOPIC = {
+  'max.message.bytes': '2000',
+  'cleanup.policy': 'compact',
+  'message.timestamp.after.max.ms': '3600000',
+}
+
 function listSource(inputs: readonly Input[], pollSize = 4): SourceConnector {
   return {
     kind: 'source',
@@ -74,12 +80,7 @@ it.each([
     const inputs: Input[] = Array.from({ length: 22 * inject('depth') }, () => VALID)
     for (let round = 0; round < inject('depth'); round++)
       for (const fault of FAULTS) inputs.splice(draw(0, inputs.length), 0, fault)
-    const configs = {
-      'max.message.bytes': '2000',
-      'cleanup.policy': 'compact',
-      'message.timestamp.after.max.ms': '3600000',
-    }
-    await cluster.client.admin.createTopic({ name, partitions: 1, configs })
+    await cluster.client.admin.createTopic({ name, partitions: 1, configs: STRICT_TOPIC })
     await using worker = await startTestWorker(cluster, {
       connectors: [listSource(inputs, boundary === 'poll' ? inputs.length : draw(1, 8))],
       properties: { 'group.id': `group-${name}`, 'exactly.once.source.support': support },
@@ -106,6 +107,28 @@ it.each([
     })
     const records = await cluster.records(name, { count: valid.length })
     expect(records.map(({ key }) => String(key))).toEqual(valid)
+  },
+)
+
+it.each([...FAULTS.entries()])(
+  `writes nothing past the fault %i unless errors are tolerated: seed ${SEED}`,
+  async (kind, fault) => {
+    const name = `strict-${kind}`
+    const draw = drawOf(SEED + kind)
+    const inputs = Array.from({ length: 30 }, (): Input => VALID).with(draw(1, 20), fault)
+    await cluster.client.admin.createTopic({ name, partitions: 1, configs: STRICT_TOPIC })
+    await using worker = await startTestWorker(cluster, {
+      connectors: [listSource(inputs, draw(1, 30))],
+      properties: { 'group.id': name },
+    })
+    await configure(worker, name, { 'connector.class': 'list', 'value.converter': 'JsonConverter' })
+    await expect.poll(() => worker.assignments.runner(name, 0)?.failures, { timeout: 60_000 }).toBeGreaterThan(0)
+    const committed = worker.offsets.get(name, {})?.['next'] ?? 0
+    const { latest } = await cluster.client.admin.offsets(name, 0)
+    const keys = new Set((await cluster.records(name, { count: latest })).map(({ key }) => Number(key)))
+    expect([...keys]).toEqual(Array.from({ length: keys.size }, (_, at) => at))
+    expect(keys.size).toBeLessThanOrEqual(inputs.indexOf(fault))
+    expect(committed).toBeLessThanOrEqual(keys.size)
   },
 )
 

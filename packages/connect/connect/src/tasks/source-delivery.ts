@@ -5,7 +5,7 @@ import { mapKey } from '../settings/map-key.ts'
 import type { OffsetStore } from '../state/offset-store.ts'
 import type { ErrorHandling } from './error-handling.ts'
 import type { MemoryBudget } from './memory-budget.ts'
-import { isRejection, withoutRejected } from './rejected-records.ts'
+import { isRejection } from './rejected-records.ts'
 import type { SourceConversion } from './source-conversion.ts'
 import { estimateSize } from './source-conversion.ts'
 import { type Delivery, isRecord, type SourceItem } from './source-loop.ts'
@@ -29,7 +29,7 @@ export interface DeliveryDeps {
   readonly written: (records: number) => void
   /** Notifies the task that its records are committed. */
   readonly committed: (positions: readonly SourcePosition[]) => Promise<void> | void
-  /** Stops the task, even while it waits for its source. */
+  /** Stops the task, even while it waits for its source. Without transactions, no further record is sent. */
   readonly fail: (error: unknown) => void
   readonly flushIntervalMs: number
   readonly flushTimeoutMs: number
@@ -103,19 +103,56 @@ export class AtLeastOnceDelivery implements Delivery {
     if (this.failure !== null) throw this.failure.error
   }
 
-  private send({ records, bytes, positions }: ConvertedBatch): void {
-    const { budget, written } = this.deps
-    const part: SentBatch = { positions, isWritten: false }
-    this.sent.push(part)
-    const sent = this.settled(write(records, this.deps), (count) => {
-      written(count)
-      part.isWritten = true
-      this.commitFirst()
-    }).finally(() => {
-      budget.release(bytes)
+  private send(batch: ConvertedBatch): void {
+    const sent = this.write(batch).finally(() => {
+      this.deps.budget.release(batch.bytes)
       this.sending.delete(sent)
     })
     this.sending.add(sent)
+  }
+
+  /** Never rejects. */
+  private async write({ records, positions, steps }: ConvertedBatch): Promise<void> {
+    const part: SentBatch = { positions, isWritten: false }
+    this.sent.push(part)
+    let written = records.length
+    let firstFailed = Infinity
+    const onFailure = (error: Error, index: number): void => {
+      written--
+      if (!this.skipOrFail(records[index], error)) firstFailed = Math.min(firstFailed, index)
+    }
+    try {
+      await this.deps.producer.sendAll(records, { onFailure })
+    } catch (error) {
+      if (!(error instanceof SendAllError)) return this.fail(error)
+    }
+    this.deps.written(written)
+    part.isWritten = firstFailed === Infinity
+    if (part.isWritten) return this.commitFirst()
+    // The next task begins with the failed record, so that restarts do not repeat the records before it.
+    const before = new Positions()
+    before.addAll(steps.filter(({ recordCount }) => recordCount <= firstFailed))
+    if (before.all.length > 0) this.sent.splice(this.sent.indexOf(part), 0, { positions: before, isWritten: true })
+  }
+
+  /**
+   * Returns whether the record is skipped. Otherwise the task fails before its producer sends another request: a later
+   * record must not overtake this one, which sinks would then take for a duplicate.
+   */
+  private skipOrFail(record: ProducerRecord | undefined, error: Error): boolean {
+    try {
+      if (this.failure !== null || !isRejection(error)) throw error
+      this.deps.errors.skipOrThrow(error, { where: { topic: record?.topic }, record })
+      return true
+    } catch {
+      this.fail(error)
+      return false
+    }
+  }
+
+  private fail(error: unknown): void {
+    this.failure ??= { error }
+    this.deps.fail(this.failure.error)
   }
 
   /** The first offset does not wait for the interval: after a crash a source should know where it has begun. */
@@ -123,17 +160,6 @@ export class AtLeastOnceDelivery implements Delivery {
     if (this.hasCommitted) return
     this.hasCommitted = true
     this.commit().catch((error: unknown) => this.deps.fail(error))
-  }
-
-  /** Never rejects. */
-  private async settled(outcome: Promise<number>, written: (count: number) => void): Promise<void> {
-    try {
-      written(await outcome)
-    } catch (error) {
-      if (this.failure !== null) return
-      this.failure = { error }
-      this.deps.fail(error)
-    }
   }
 
   private async commitPeriodically(): Promise<void> {
@@ -172,14 +198,18 @@ export interface ConvertedBatch {
   readonly bytes: number
   /** The positions after the records, including those that are dropped. */
   readonly positions: Positions
+  readonly steps: readonly Step[]
 }
+
+/** A position within a batch, which may be committed when the first `recordCount` records are written. */
+type Step = (SourcePosition | SourceRemoval) & { readonly recordCount: number }
 
 /** Converts what `poll` has returned, part by part. When a record fails, those before it are a part of their own, so that the next task begins with the failed one. */
 export async function* convertInBatches(
   items: readonly SourceItem[],
   { conversion, topic, errors }: Pick<DeliveryDeps, 'conversion' | 'topic' | 'errors'>,
 ): AsyncGenerator<ConvertedBatch, void> {
-  const begin = () => ({ records: [] as ProducerRecord[], bytes: 0, positions: new Positions() })
+  const begin = () => ({ records: [] as ProducerRecord[], bytes: 0, positions: new Positions(), steps: [] as Step[] })
   let part = begin()
   let failure: { readonly error: unknown } | null = null
   for (const item of items) {
@@ -195,7 +225,9 @@ export async function* convertInBatches(
       failure = { error }
       break
     }
+    const { sourcePartition, sourceOffset } = item
     part.positions.add(item)
+    part.steps.push({ sourcePartition, sourceOffset, recordCount: part.records.length })
     if (part.bytes < BATCH_BYTES) continue
     yield part
     part = begin()
@@ -229,20 +261,5 @@ async function isPrepared(preparing: Promise<void>, record: ProducerRecord, erro
     if (!(error instanceof KafkaError && isRejection(error))) throw error
     errors.skipOrThrow(error, { where: { topic: record.topic }, record })
     return false
-  }
-}
-
-/** Resolves with the number of records that were written and not skipped. */
-async function write(
-  records: readonly ProducerRecord[],
-  { producer, errors }: Pick<DeliveryDeps, 'producer' | 'errors'>,
-): Promise<number> {
-  try {
-    if (records.length > 0) await producer.sendAll(records)
-    return records.length
-  } catch (error) {
-    if (error instanceof SendAllError && error.outcomes.some((one) => one instanceof Error && !isRejection(one)))
-      throw error
-    return withoutRejected(records, error, errors).length
   }
 }

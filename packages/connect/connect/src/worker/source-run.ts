@@ -29,6 +29,8 @@ export class SourceRun<Keys extends ConfigKeys> {
   private readonly settings: SourceSettings
   /** What has stopped the task while it waited for its source. */
   private failure: { readonly error: unknown } | null = null
+  /** Unlike `failure`, this includes errors while the task stops. */
+  private hasFailed = false
 
   constructor(deps: TaskRunDeps, resources: RunResources, context: TaskContext<ConfigOf<Keys>>) {
     this.deps = deps
@@ -121,8 +123,9 @@ export class SourceRun<Keys extends ConfigKeys> {
       bufferBytes: BUFFER_BYTES,
       ...options,
       // Records that are still waiting are older than those of the next task, and must not be written after them.
-      mayWrite,
-      ...(transactionTimeoutMs !== null && { transactionalId, transactionTimeoutMs }),
+      mayWrite: () => !this.hasFailed && mayWrite(),
+      // A transactional producer stays open after a failure, so that it can abort.
+      ...(transactionTimeoutMs !== null && { transactionalId, transactionTimeoutMs, mayWrite }),
     })
   }
 
@@ -172,6 +175,7 @@ export class SourceRun<Keys extends ConfigKeys> {
 
   private fail(error: unknown): void {
     const { stopController } = this.deps
+    this.hasFailed = true
     if (!stopController.signal.aborted) this.failure ??= { error }
     stopController.abort()
   }

@@ -146,11 +146,17 @@ const PRODUCER_OPTIONS = objectOf<ProducerOptions>(
 export interface SendOptions extends Partial<Delivery> {
   /** Withdraws the records that were not sent yet; they fail with `AbortError`. For those that may have been written, the call waits for the result. */
   readonly signal?: AbortSignal
+  /**
+   * `sendAll` calls it as soon as a record fails, so that `mayWrite` can stop the next request. It must not throw.
+   * @internal
+   */
+  readonly onFailure?: (error: Error, index: number) => void
 }
 
 export const SEND_OPTIONS = objectOf<SendOptions>('an options object', {
   ...DELIVERY_FIELDS,
   signal: optional(abortSignal),
+  onFailure: optional(callback),
 })
 
 /** The settings of one call; undefined if they are those of the producer. Throws `MillraceError` CONFIG_INVALID if the producer cannot use them. */

@@ -31,13 +31,20 @@ export class AllOutcomes implements Waiter {
   private readonly outcomes: (SentRecord | Error)[] = []
   private readonly resolve: (records: readonly SentRecord[]) => void
   private readonly reject: (error: Error) => void
+  private readonly onFailure: ((error: Error, index: number) => void) | undefined
   private left: number
   private failures = 0
 
-  constructor(count: number, resolve: (records: readonly SentRecord[]) => void, reject: (error: Error) => void) {
+  constructor(
+    count: number,
+    resolve: (records: readonly SentRecord[]) => void,
+    reject: (error: Error) => void,
+    onFailure?: (error: Error, index: number) => void,
+  ) {
     // `Array.from` would take a twentieth of the time of a whole `sendAll`.
     this.outcomes.length = count
     this.left = count
+    this.onFailure = onFailure
     this.resolve = resolve
     this.reject = reject
   }
@@ -50,6 +57,7 @@ export class AllOutcomes implements Waiter {
   failed(index: number, error: Error): void {
     this.outcomes[index] = error
     this.failures++
+    this.onFailure?.(error, index)
     this.settleOne()
   }
 

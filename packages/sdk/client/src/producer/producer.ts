@@ -278,7 +278,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
       new Promise((resolve, reject) => {
         check('producer.sendAll', RECORDS, records)
         if (records.length === 0) return resolve([])
-        const outcomes = new AllOutcomes(records.length, resolve, reject)
+        const outcomes = new AllOutcomes(records.length, resolve, reject, options?.onFailure)
         this.moment = { now: this.world.now(), date: this.world.wallMs() }
         try {
           records.forEach((record, at) => accept(record, outcomes, at))
