@@ -5,15 +5,13 @@ import type { SinkConnector } from '../src/connector.ts'
 import { VISIT_INTERVAL_MS } from '../src/worker/paused-sink.ts'
 import { ask, create, startCluster, startTestWorker } from './workers.ts'
 
-const DAY_MS = 86_400_000
-
 /** Returns a list that gets a function for each wait between two visits to the group. Calling it ends the wait. */
-function interceptWaits(): (() => void)[] {
+function interceptWaits(intervalMs: number): (() => void)[] {
   const waits: (() => void)[] = []
   const { setTimeout: sleep } = timers
   const spy = vi.spyOn(timers, 'setTimeout').mockImplementation((ms, value, options) => {
     const sleeping = sleep(ms, value, options)
-    return ms === VISIT_INTERVAL_MS ? Promise.race([sleeping, new Promise<void>((end) => waits.push(end))]) : sleeping
+    return ms === intervalMs ? Promise.race([sleeping, new Promise<void>((end) => waits.push(end))]) : sleeping
   })
   syncBuiltinESMExports()
   onTestFinished(() => {
@@ -23,33 +21,43 @@ function interceptWaits(): (() => void)[] {
   return waits
 }
 
-it('a sink that is paused for longer than the retention of offsets resumes where it was', async () => {
-  const waits = interceptWaits()
-  const offsets: number[] = []
-  const sink: SinkConnector = {
-    kind: 'sink',
-    name: 'list',
-    version: '1',
-    config: {},
-    createTask: () => ({
-      start: () => undefined,
-      put: async (records) => void offsets.push(...records.map(({ offset }) => offset)),
-    }),
-  }
-  await using cluster = await startCluster({ nodes: 1, topics: { orders: { configs: { 'retention.ms': '-1' } } } })
-  await using producer = cluster.client.producer()
-  await using worker = await startTestWorker(cluster, { connectors: [sink] })
-  await create(worker, 'list', { 'connector.class': 'list', topics: 'orders' })
-  await producer.send({ topic: 'orders', value: null })
-  await expect.poll(() => offsets).toEqual([0])
-  await ask(worker, 'PUT', '/connectors/list/pause')
-  await expect.poll(() => waits).toHaveLength(1)
-  await producer.send({ topic: 'orders', value: null })
-  for (let visits = 0; visits < 2; visits++) {
-    await cluster.advance(5 * DAY_MS)
-    for (const end of waits.splice(0)) end()
-    await expect.poll(() => waits.length).toBeGreaterThan(0)
-  }
-  await ask(worker, 'PUT', '/connectors/list/resume')
-  await expect.poll(() => offsets).toEqual([0, 1])
-})
+it.each([
+  [10_080, VISIT_INTERVAL_MS],
+  [33, 660_000],
+])(
+  'a sink that is paused for longer than offsets.retention.minutes=%i resumes where it was',
+  async (minutes, intervalMs) => {
+    const waits = interceptWaits(intervalMs)
+    const offsets: number[] = []
+    const sink: SinkConnector = {
+      kind: 'sink',
+      name: 'list',
+      version: '1',
+      config: {},
+      createTask: () => ({
+        start: () => undefined,
+        put: async (records) => void offsets.push(...records.map(({ offset }) => offset)),
+      }),
+    }
+    await using cluster = await startCluster({
+      nodes: 1,
+      properties: { 'offsets.retention.minutes': String(minutes) },
+      topics: { orders: { configs: { 'retention.ms': '-1' } } },
+    })
+    await using producer = cluster.client.producer()
+    await using worker = await startTestWorker(cluster, { connectors: [sink] })
+    await create(worker, 'list', { 'connector.class': 'list', topics: 'orders' })
+    await producer.send({ topic: 'orders', value: null })
+    await expect.poll(() => offsets).toEqual([0])
+    await ask(worker, 'PUT', '/connectors/list/pause')
+    await expect.poll(() => waits).toHaveLength(1)
+    await producer.send({ topic: 'orders', value: null })
+    for (let visits = 0; visits < 2; visits++) {
+      await cluster.advance(minutes * 45_000)
+      for (const end of waits.splice(0)) end()
+      await expect.poll(() => waits.length).toBeGreaterThan(0)
+    }
+    await ask(worker, 'PUT', '/connectors/list/resume')
+    await expect.poll(() => offsets).toEqual([0, 1])
+  },
+)

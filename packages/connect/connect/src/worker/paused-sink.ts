@@ -5,6 +5,7 @@ import { sinkSubscription } from './sink-run.ts'
 import type { TaskResources } from './task-context.ts'
 
 export const VISIT_INTERVAL_MS = 3_600_000
+const VISITS_PER_RETENTION = 3
 const JOIN_TIMEOUT_MS = 60_000
 
 export interface PausedSinkDeps {
@@ -19,13 +20,23 @@ export interface PausedSinkDeps {
  * committed later, so a member has to join from time to time. Does nothing for a source. Never rejects.
  */
 export async function keepSinkOffsets(deps: PausedSinkDeps, stored: Properties, signal: AbortSignal): Promise<void> {
+  const intervalMs = await visitIntervalMs(deps, signal).catch(() => VISIT_INTERVAL_MS)
   for (;;) {
-    await pause(VISIT_INTERVAL_MS, { signal, ref: false })
+    await pause(intervalMs, { signal, ref: false })
     if (signal.aborted) return
     await visitGroup(deps, stored, signal).catch((error: unknown) =>
       deps.log.warn({ error }, 'cannot renew the offsets of the paused connector, which expire if this error lasts'),
     )
   }
+}
+
+/** Shortens the interval for a short retention. Rejects if the worker may not describe the settings of the brokers. */
+async function visitIntervalMs({ resources }: PausedSinkDeps, signal: AbortSignal): Promise<number> {
+  const { admin } = resources.client
+  const { brokers } = await admin.describeCluster({ signal })
+  const settings = await admin.brokerConfigs(brokers[0]?.id ?? 0, { signal })
+  const minutes = Number(settings.find(({ name }) => name === 'offsets.retention.minutes')?.value)
+  return minutes > 0 ? Math.min(VISIT_INTERVAL_MS, (minutes * 60_000) / VISITS_PER_RETENTION) : VISIT_INTERVAL_MS
 }
 
 async function visitGroup(deps: PausedSinkDeps, stored: Properties, signal: AbortSignal): Promise<void> {
