@@ -8,7 +8,7 @@ import {
   type Signal,
   type SourceItem,
 } from '@millrace/cdc'
-import type { Logger, SourceMap, SourcePosition, SourceRecord } from '@millrace/connect'
+import type { SourceMap, SourcePosition, SourceRecord } from '@millrace/connect'
 import type { Chunk } from '../server/copy-reader.ts'
 import { ByteReader } from '../replication/byte-reader.ts'
 import {
@@ -36,7 +36,6 @@ export interface ReaderDeps extends LoggedTablesDeps {
   readonly position: Position
   /** The names of the captured tables. */
   readonly tables: () => Promise<readonly string[]>
-  readonly log: Logger
 }
 
 /**
@@ -246,6 +245,7 @@ export class ChangeReader {
     const end = readCommit(this.reader)
     cursor.commit(end, this.stateAt(commitInfo))
     this.commitInfo = null
+    this.tables.deferred.clear()
     const offsets = { sourcePartition: this.deps.partition, sourceOffset: cursor.offset }
     const last = this.deps.events.end({ ...offsets, timestampMs: Math.floor(commitInfo.timeMicros / 1000) })
     this.held = null
@@ -313,13 +313,14 @@ export class ChangeReader {
     }
   }
 
-  private change({ path, events, rows }: KnownTable, change: RowChange): void {
+  private change({ path, events, rows, hasDeferrableKey }: KnownTable, change: RowChange): void {
     const { commitInfo, position } = this
     if (commitInfo === null) return
     const { operation, before, after, lsn } = change
     const source = this.info.at(commitInfo, { path, committed: position.committed, lsn, snapshot: 'false' })
     this.add(lsn, (offsets) => {
-      const records = events.records({ operation, before, after, source, ...offsets })
+      const whole = { operation, before, after, source, ...offsets }
+      const records = hasDeferrableKey ? this.tables.deferred.records(events, whole) : events.records(whole)
       const unavailableIn = rows.unavailableIn.bind(rows)
       this.snapshot.change(path, operation, { before, after, unavailableIn, isSkipped: records.length === 0 })
       return records

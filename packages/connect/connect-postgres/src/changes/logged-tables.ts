@@ -1,4 +1,5 @@
 import type { ChangeEvents, TableEvents, Column, Row } from '@millrace/cdc'
+import type { Logger } from '@millrace/connect'
 import type { PostgresConfig } from '../config.ts'
 import type { Position } from '../replication/position.ts'
 import { RowReader } from '../replication/rows.ts'
@@ -6,6 +7,7 @@ import { type EarlierKey, type LoggedTable, marksKey, type ReadableTable } from 
 import { hasTruncations } from '../tables/table-filter.ts'
 import { StoredKeys } from '../tables/table-keys.ts'
 import { tableKey, type NamedTable, TopicTables } from '../tables/topic-tables.ts'
+import { DeferredKeys } from './deferred-keys.ts'
 
 export interface LoggedTablesDeps {
   readonly config: PostgresConfig
@@ -20,6 +22,7 @@ export interface LoggedTablesDeps {
   readonly wasMoved: (table: LoggedTable) => Promise<boolean>
   readonly includes: (path: readonly [string, string]) => boolean
   readonly overlap: Overlap
+  readonly log: Logger
 }
 
 /** The stream may begin before the most recent snapshot. */
@@ -38,6 +41,7 @@ export interface KnownTable {
   readonly events: TableEvents
   readonly rows: RowReader
   readonly labels: EnumLabels
+  readonly hasDeferrableKey: boolean
 }
 
 interface Description {
@@ -54,6 +58,7 @@ interface Description {
 export class LoggedTables {
   readonly keys: StoredKeys
   readonly topics: TopicTables
+  readonly deferred: DeferredKeys
   /** The OID of the signaling table. */
   signals: number | null = null
   /** The type names from Type messages, by OID. */
@@ -65,6 +70,7 @@ export class LoggedTables {
   constructor(deps: LoggedTablesDeps, { keys = null, tables = null }: Position) {
     this.deps = deps
     this.keys = new StoredKeys(keys)
+    this.deferred = new DeferredKeys(deps.log)
     this.topics = new TopicTables(tables)
     this.hasTruncations = hasTruncations(deps.config)
   }
@@ -132,7 +138,11 @@ export class LoggedTables {
     if (!marksKey(logged)) this.keys.set(logged.id, table.key)
     const own = events.table(table)
     const rows = new RowReader(table, own, config['unavailable.value.placeholder'])
-    return { path: logged.path, events: own, rows, labels: new EnumLabels(table.columns) }
+    const hasDeferrableKey =
+      table.hasDeferrableKey === true &&
+      table.key.length > 0 &&
+      table.key.every((name) => own.keyColumns.some((one) => one.name === name))
+    return { path: logged.path, events: own, rows, hasDeferrableKey, labels: new EnumLabels(table.columns) }
   }
 
   private earlierKey(id: number, transaction: number | null): EarlierKey | undefined {

@@ -38,6 +38,8 @@ export interface EarlierKey {
 export interface ReadableTable extends Table {
   /** In the order of the columns. */
   readonly types: readonly ColumnType[]
+  /** Several rows can have the same key within a transaction, and the WAL has their old values. */
+  readonly hasDeferrableKey?: boolean
 }
 
 /** Tables that can be published, except system tables. */
@@ -110,7 +112,14 @@ export async function readableTable(
     const own = columnType(config, type, modifier)
     return { type: own, column: toColumn(column.name, type, own, { now: same, isKey: key.includes(column.name) }) }
   })
-  return { path: logged.path, key, columns: made.map(({ column }) => column), types: made.map(({ type }) => type) }
+  const hasDeferrableKey = logged.identity === 'f' && now.key?.isDeferrable === true
+  return {
+    path: logged.path,
+    key,
+    hasDeferrableKey,
+    columns: made.map(({ column }) => column),
+    types: made.map(({ type }) => type),
+  }
 }
 
 interface Known {

@@ -7,13 +7,15 @@ export interface CatalogKey {
   readonly columns: readonly string[]
   /** The transaction that created it; null if that was long ago. */
   readonly since: number | null
+  readonly isDeferrable: boolean
 }
 
 /** The primary key, else the index of the replica identity, else another unique index on NOT NULL columns. */
 const KEYS = `
-  SELECT DISTINCT ON (indrelid) indrelid AS id, columns, since FROM (
+  SELECT DISTINCT ON (indrelid) indrelid AS id, columns, since, "isDeferrable" FROM (
     SELECT indrelid, indexrelid, indisprimary, indisreplident, array_agg(attname::text ORDER BY place) AS columns,
-      min(CASE WHEN age(pg_index.xmin) < 2^30 THEN pg_index.xmin::text::bigint END)::float AS since
+      min(CASE WHEN age(pg_index.xmin) < 2^30 THEN pg_index.xmin::text::bigint END)::float AS since,
+      NOT bool_and(indimmediate) AS "isDeferrable"
     FROM pg_index, unnest(indkey::smallint[]) WITH ORDINALITY AS part (number, place), pg_attribute
     WHERE indrelid = ANY ($1) AND attrelid = indrelid AND attnum = number AND place <= indnkeyatts
       AND indisunique AND indisvalid AND indexprs IS NULL AND indpred IS NULL
@@ -23,7 +25,7 @@ const KEYS = `
 
 export async function readKeys(sql: Client, tables: readonly number[]): Promise<ReadonlyMap<number, CatalogKey>> {
   const { rows } = await sql.query<CatalogKey & { readonly id: number }>(KEYS, [tables])
-  return new Map(rows.map(({ id, columns, since }) => [id, { columns, since }]))
+  return new Map(rows.map(({ id, ...key }) => [id, key]))
 }
 
 type Keys = Readonly<Record<string, readonly string[]>>
