@@ -14,6 +14,8 @@ import {
   TIMESTAMP,
 } from '@millrace/connect'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { drawOf } from '../../connect/test/draw.ts'
+import { batchSeeds, putInRandomBatches } from '../../connect/test/random-batches.ts'
 import { jsonFormat } from '../src/formats/text-files.ts'
 import { s3Sink } from '../src/index.ts'
 import { ObjectWriter } from '../src/sink/object-writer.ts'
@@ -59,6 +61,26 @@ describe('the S3 sink', () => {
     await expect.poll(() => server.keys.length).toBe(1)
     await run.stop()
     expect(server.keys).toEqual(['topics/orders/partition=0/orders+0+0000000000.json'])
+  })
+
+  it.each(batchSeeds(6))('stores each record once for any batches, rejections and restarts (seed %i)', async (seed) => {
+    const draw = drawOf(seed)
+    const all = Array.from({ length: 40 }, (_, id) => ({
+      topic: 'orders',
+      partition: draw(0, 1),
+      value: { schema: null, value: draw(1, 6) === 1 ? null : { id } },
+    }))
+    const properties = config({ 'flush.size': String(draw(1, 9)) })
+    await putInRandomBatches(all, draw, () => runSink(s3Sink, properties))
+    const valid = all
+      .filter(({ value }) => value.value !== null)
+      .toSorted((one, other) => one.partition - other.partition)
+    expect(
+      server.keys
+        .toSorted()
+        .map((key) => server.text(key))
+        .join(''),
+    ).toBe(valid.map(({ value }) => `${JSON.stringify(value.value)}\n`).join(''))
   })
 
   it('compresses objects', async () => {
