@@ -124,6 +124,18 @@ function localOffsetMs(zone: string, localMs: number): number {
     : offsetMs(zone, localMs - offsetMs(zone, localMs + DAY_MS))
 }
 
+/**
+ * Returns the instant before which no local time will occur again. That is `now`, except in the hour that the end of
+ * daylight saving time is about to repeat, where it is the start of that hour.
+ */
+export function settledUntil(now: Instant, zone: string): Instant {
+  const offset = offsetMs(zone, now.ms)
+  const repeatedMs = offset - offsetMs(zone, now.ms + DAY_MS)
+  for (let ms = Math.ceil(now.ms / QUARTER_MS) * QUARTER_MS; ms <= now.ms + repeatedMs; ms += QUARTER_MS)
+    if (offsetMs(zone, ms) !== offset) return { ms: ms - repeatedMs, nanos: 0 }
+  return now
+}
+
 interface Clock {
   readonly format: Intl.DateTimeFormat
   /** Caches the last result: most records of a batch are from the same quarter of an hour, in which offsets do not change. */

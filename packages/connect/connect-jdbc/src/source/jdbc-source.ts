@@ -4,7 +4,7 @@ import type { SourceConnector, SourceContext, SourcePosition, SourceRecord, Sour
 import { parseAddress, authenticationProblems } from '../connection-config.ts'
 import type { Selection } from '../database/database.ts'
 import { Session } from '../database/session.ts'
-import { parseDateTime } from '../times.ts'
+import { type Instant, parseDateTime, settledUntil } from '../times.ts'
 import { NO_LANDMARKS } from './landmarks.ts'
 import { checkNotNull, findOffsetColumns } from './offset-columns.ts'
 import { BEGINNING, checkPosition, committedPosition, type Position } from './position.ts'
@@ -49,7 +49,8 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
   private schedule: readonly ScheduledReader[] = []
   private open: AsyncGenerator<readonly (SourceRecord | SourcePosition)[]> | null = null
   private current: TableReader | null = null
-  private tablesDueMs = 0
+  /** When to look for new tables. Only the first task does so, and not with a query. */
+  private tablesDueMs = Infinity
   /** The status text about configured tables that do not exist; null before the first check. */
   private missing: string | null = null
   /** Where tables begin that have no offset yet. */
@@ -76,7 +77,7 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     this.starts = starts
     this.schedule = schedule
     await this.check()
-    this.tablesDueMs = Date.now() + config['table.poll.interval.ms']
+    if (context.task === 0 && config.query === '') this.tablesDueMs = Date.now() + config['table.poll.interval.ms']
   }
 
   async poll(): Promise<readonly (SourceRecord | SourcePosition)[]> {
@@ -122,8 +123,7 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     const { signal } = this.context
     this.missing ??= await this.findMissing()
     const [next] = this.schedule.toSorted((one, other) => one.dueMs - other.dueMs)
-    const dueMs =
-      this.context.task === 0 ? Math.min(next?.dueMs ?? Infinity, this.tablesDueMs) : (next?.dueMs ?? Infinity)
+    const dueMs = Math.min(next?.dueMs ?? Infinity, this.tablesDueMs)
     if (next === undefined) this.context.status(`waiting for a table that the connector may read${this.missing}`)
     await sleep(Math.min(Math.max(dueMs - Date.now(), 0), MAX_SLEEP_MS), undefined, { signal }).catch(() => undefined)
     if (signal.aborted) return
@@ -139,8 +139,8 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
 
   /** The worker redistributes the tables, and restarts the tasks if the tables have changed. */
   private checkForTables(): void {
-    const { config, task } = this.context
-    if (task !== 0 || config.query !== '' || Date.now() < this.tablesDueMs) return
+    const { config } = this.context
+    if (Date.now() < this.tablesDueMs) return
     this.tablesDueMs = Date.now() + config['table.poll.interval.ms']
     this.missing = null
     this.context.requestTaskConfigs()
@@ -157,7 +157,8 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     const initial = config['timestamp.initial']
     if (initial === null || !isTimestampMode(config)) return BEGINNING
     if (initial !== -1) return { number: null, time: { ms: initial, nanos: 0 } }
-    return { number: null, time: parseDateTime(await (await (this.session as Session).open()).now()) }
+    const now = parseDateTime(await (await (this.session as Session).open()).now()) as Instant
+    return { number: null, time: settledUntil(now, config['db.timezone']) }
   }
 
   private async check(): Promise<void> {

@@ -10,7 +10,7 @@ import {
   type Selection,
 } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
-import { dateTimeText, type Instant, parseDateTime } from '../times.ts'
+import { dateTimeText, type Instant, parseDateTime, settledUntil } from '../times.ts'
 import { rowDigest, isSameRow, type Landmark, type Landmarks, landmarksOffset } from './landmarks.ts'
 import { type OffsetColumns, findOffsetColumns } from './offset-columns.ts'
 import { BEGINNING, toOffset, toSourcePartition, type Position, type Start } from './position.ts'
@@ -308,7 +308,8 @@ export class TableReader {
     if (time === null) return []
     const now = parseDateTime(await database.now()) as Instant
     const end = { ms: now.ms - this.config['timestamp.delay.interval.ms'], nanos: now.nanos }
-    const text = dateTimeText(end, comparisonZone(offsetColumns, this.config))
+    const zone = comparisonZone(offsetColumns, this.config)
+    const text = dateTimeText(settledUntil(end, zone), zone)
     const digits = Math.min(...offsetColumns.times.map(({ kind, scale = 6 }) => (kind === 'date' ? -9 : scale)))
     return [`${time} < '${text.slice(0, digits > 0 ? 20 + digits : 19 + Math.min(digits, 0))}'`]
   }
