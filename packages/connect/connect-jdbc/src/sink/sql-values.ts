@@ -54,7 +54,7 @@ function conversion(schema: Schema | null, column: Column, zone: string): Conver
     case 'interval':
       return (value) => (typeof value === 'string' ? value : intervalText(value as number | bigint, column))
     case 'bits':
-      return (value) => fitBits(bitsText(value), column)
+      return (value) => fitBits(bitsText(value, schema), column)
     case 'bytes':
       return schema === null ? bytesOfJson : simple
     case 'array':
@@ -166,11 +166,18 @@ function arrayConversion(schema: Schema | null, column: Column, zone: string): C
   return (value) => (typeof value === 'string' ? value : convert(value))
 }
 
-/** Debezium has bit strings as bytes, the lowest bits first. */
-function bitsText(value: unknown): string {
+/** Debezium's `Bits` are little-endian. The JDBC source writes big-endian bytes, or a signed byte for up to 8 bits. */
+function bitsText(value: unknown, schema: Schema | null): string {
   if (typeof value === 'boolean') return value ? '1' : '0'
-  if (!(value instanceof Uint8Array)) return typeof value === 'string' ? value : BigInt(value as number).toString(2)
-  return Array.from(value.toReversed(), (byte) => byte.toString(2).padStart(8, '0')).join('')
+  if (typeof value === 'string') return value
+  if (value instanceof Uint8Array) {
+    const bytes = schema?.name === 'io.debezium.data.Bits' ? value.toReversed() : value
+    return Array.from(bytes, (byte) => byte.toString(2).padStart(8, '0')).join('')
+  }
+  const number = BigInt(value as number)
+  if (number >= 0) return number.toString(2)
+  if (number >= -128 && (schema?.type ?? 'int8') === 'int8') return BigInt.asUintN(8, number).toString(2)
+  throw new RefusedError('A column of bits cannot hold a negative number, except one of the type int8.')
 }
 
 /** Bytes do not preserve the leading zeros of a variable-length bit string. */
