@@ -2,9 +2,11 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { DatabaseSync, type SQLOutputValue } from 'node:sqlite'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { runSink } from '@millrace/connect'
-import { expect, it } from 'vitest'
-import { jdbcSink } from '../src/index.ts'
+import { runSink, runSource } from '@millrace/connect'
+import { expect, it, vi } from 'vitest'
+import { jdbcSink, jdbcSource } from '../src/index.ts'
+import { describeBatches } from './suites/batch-suite.ts'
+import { Shop } from './suites/shop.ts'
 import { describeMigrations } from './suites/migration-suite.ts'
 import { describeOrder } from './suites/order-suite.ts'
 import type { TestDatabase } from './suites/place.ts'
@@ -37,6 +39,7 @@ async function openFile(): Promise<TestDatabase> {
 
 describeSink(openFile)
 describeOrder(openFile, 12)
+describeBatches(openFile, 12)
 describeDuplicates(openFile)
 describeMigrations(openFile)
 describeSource(openFile)
@@ -61,4 +64,39 @@ it('rejects a plain row when the table name needs a change event', async () => {
   await using run = await runSink(jdbcSink, { 'connection.url': database.url, 'table.name.format': '${source.table}' })
   await run.put([{ topic: 'orders', value: { schema: null, value: { id: 1 } } }])
   expect(run.rejected.map(({ error }) => error.message)).toEqual([expect.stringContaining('no source block')])
+})
+
+it('writes interleaved tables with one statement each, and parents before their children', async () => {
+  await using database = await openFile()
+  const shop = new Shop('shop_')
+  for (const sql of shop.definitions) await database.query(sql)
+  for (let order = 0; order < 100; order += 2) shop.sell(order)
+  await using run = await runSink(jdbcSink, {
+    'connection.url': database.url,
+    'insert.mode': 'upsert',
+    'pk.mode': 'record_key',
+  })
+  using prepare = vi.spyOn(DatabaseSync.prototype, 'prepare')
+  await run.put(shop.records.toReversed())
+  expect(prepare.mock.calls.filter(([sql]) => sql.startsWith('INSERT INTO "shop_'))).toHaveLength(4)
+  expect(await database.query('SELECT id FROM shop_items')).toHaveLength(100)
+})
+
+it('a source with a query sleeps between its queries, whatever table.poll.interval.ms is', async () => {
+  await using database = await openFile()
+  const task = jdbcSource.createTask()
+  const poll = vi.spyOn(task, 'poll')
+  await using run = await runSource(
+    { ...jdbcSource, createTask: () => task },
+    {
+      'connection.url': database.url,
+      query: 'SELECT 1 AS id',
+      mode: 'bulk',
+      'topic.prefix': 't',
+      'poll.interval.ms': '300',
+      'table.poll.interval.ms': '1',
+    },
+  )
+  await run.take(2)
+  expect(poll.mock.calls.length).toBeLessThan(20)
 })

@@ -95,6 +95,22 @@ export interface Write {
   readonly rows: readonly (readonly SqlValue[])[]
 }
 
+/** What makes a table sensitive to the order of changes to different rows. */
+export interface Constraints {
+  /** A change may read or write any other table, as with triggers and views. */
+  readonly hasUnknownEffects: boolean
+  readonly hasSecondUniqueIndex: boolean
+  /** The foreign keys from and to the table. */
+  readonly references: readonly Reference[]
+}
+
+/** One column of a foreign key. The names of the tables have no schema, so they may match too many. */
+export interface Reference {
+  readonly child: string
+  readonly parent: string
+  readonly parentColumn: string
+}
+
 export interface Read {
   readonly sql: string
   /** The select list. Additional columns may follow, which are read as text. */
@@ -133,8 +149,7 @@ export interface Database {
   describe(selection: Selection): Promise<readonly Column[] | null>
   /** All columns of a table for writing, including invisible ones. Null if there is no such table. In a transaction they cannot change until it ends. */
   target(table: TableName): Promise<readonly Column[] | null>
-  /** Whether the order of changes to different rows matters: foreign keys from or to the table, a second unique index, triggers, or the table behind a view. */
-  isOrderSensitive(table: TableName): Promise<boolean>
+  constraints(table: TableName): Promise<Constraints>
   /** Changes when the table is replaced, and possibly at other times. Null if the database does not provide it. */
   identity(table: TableName): Promise<string | null>
   /** Whether the table has a row with the key, which is the only one of `rows`. */
@@ -147,7 +162,11 @@ export interface Database {
   isRowConflict(error: Error): boolean
   /** All tables of the database that users have created. */
   tables(types: readonly string[]): Promise<readonly TableName[]>
-  write(write: Write): Promise<void>
+  /**
+   * Runs the statements in order, without a round trip for each. Rejects with the first error. Later statements may
+   * have run by then, so the caller must roll back.
+   */
+  write(writes: readonly Write[]): Promise<void>
   /** Reads the result of a query in pages, without holding all of it in memory. */
   read(read: Read): AsyncIterable<readonly (readonly ReadValue[])[]>
   /** The time of the database in UTC, such as `2024-02-12 10:11:12.123456`. */

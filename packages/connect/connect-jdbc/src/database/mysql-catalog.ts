@@ -1,5 +1,5 @@
 import mysql from 'mysql2'
-import type { TableName, WiderType } from './database.ts'
+import type { Constraints, TableName, WiderType } from './database.ts'
 
 function isNamed(schemaColumn: string, nameColumn: string, { schema, name }: TableName): string {
   return `${schemaColumn} = ${schemaSql(schema)} AND ${nameColumn} = ${mysql.escape(name)}`
@@ -15,16 +15,25 @@ export function referencingTablesSql({ schema, name }: TableName): string {
     WHERE constraint_schema = ${schemaSql(schema)} AND referenced_table_name = ${mysql.escape(name)}`
 }
 
-/** Selects a row if the table has a trigger, or if a foreign key points to it. */
-export function dependentsSql(table: TableName): string {
-  return `SELECT 1 FROM information_schema.triggers WHERE ${isNamed('event_object_schema', 'event_object_table', table)}
-    UNION ALL SELECT 1 FROM (${referencingTablesSql(table)}) AS referrers`
+/** Selects a `Reference` for the foreign keys from and to a table, and a row of nulls for each of its triggers. */
+export function dependenciesSql(table: TableName): string {
+  const references =
+    'SELECT table_name, referenced_table_name, referenced_column_name FROM information_schema.key_column_usage'
+  return `${references} WHERE ${isNamed('table_schema', 'table_name', table)} AND referenced_table_name IS NOT NULL
+    UNION ALL ${references} WHERE ${isNamed('table_schema', 'referenced_table_name', table)}
+    UNION ALL SELECT NULL, NULL, NULL FROM information_schema.triggers WHERE ${isNamed('event_object_schema', 'event_object_table', table)}`
 }
 
-/** Whether the result of `SHOW CREATE TABLE` is a view, or has a foreign key or more than one unique index. */
-export function hasConstraints(definition: string): boolean {
-  if (!definition.startsWith('CREATE TABLE') || /^\s*CONSTRAINT .* FOREIGN KEY/m.test(definition)) return true
-  return (definition.match(/^\s*(?:PRIMARY|UNIQUE) KEY/gm) ?? []).length > 1
+/** Combines the results of `SHOW CREATE TABLE` and `dependenciesSql`. */
+export function toConstraints(definition: string, dependencies: readonly (readonly (Buffer | null)[])[]): Constraints {
+  const references = dependencies
+    .filter(([child]) => child !== null)
+    .map(([child, parent, column]) => ({ child: String(child), parent: String(parent), parentColumn: String(column) }))
+  return {
+    hasUnknownEffects: !definition.startsWith('CREATE TABLE') || references.length < dependencies.length,
+    hasSecondUniqueIndex: (definition.match(/^\s*(?:PRIMARY|UNIQUE) KEY/gm) ?? []).length > 1,
+    references,
+  }
 }
 
 /** InnoDB assigns a new ID to a table or partition that is created, truncated or rebuilt. The view needs the PROCESS privilege; MariaDB names it differently. */

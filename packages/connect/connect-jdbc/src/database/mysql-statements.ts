@@ -28,7 +28,12 @@ function writtenColumns(database: Database, columns: readonly Column[]): readonl
   return columns.map((column, at) => ({ column, name: database.quote(column.name), at }))
 }
 
-export function buildStatement(database: Database, { action, table, columns, keyLength }: Write): Statement {
+/** `required` has the columns of the table that are NOT NULL and have no default. */
+export function buildStatement(
+  database: Database,
+  { action, table, columns, keyLength }: Write,
+  required: readonly string[] = [],
+): Statement {
   const to = tableSql(database, table)
   const all = writtenColumns(database, columns)
   const key = all.slice(0, keyLength)
@@ -46,6 +51,16 @@ export function buildStatement(database: Database, { action, table, columns, key
         const set = others.map(({ name, at }) => `${name} = ${literals[at]}`)
         return `UPDATE ${to} SET ${set.join()} WHERE ${sameSql(key, literals)}`
       })
+    case 'add': {
+      // An insert that omits a required column is rejected even if it inserts nothing. An explicit NULL is not.
+      const omitted = required.filter((name) => !columns.some((column) => column.name === name))
+      const inserted = writableColumns(all)
+      const names = [...inserted.map(({ name }) => name), ...omitted.map((name) => database.quote(name))].join()
+      return statements((literals) => {
+        const values = [...inserted.map(({ at }) => literals[at]), ...omitted.map(() => 'NULL')].join()
+        return `INSERT INTO ${to} (${names}) SELECT ${values} FROM DUAL WHERE NOT EXISTS (SELECT 1 FROM ${to} WHERE ${sameSql(key, literals)})`
+      })
+    }
     default: {
       const inserted = writableColumns(all)
       return {
@@ -87,10 +102,40 @@ function sameSql(key: readonly WrittenColumn[], literals: readonly string[]): st
     .join(' AND ')
 }
 
-/** Reports for each row whether its key exists. */
-export function existsStatement(database: Database, { table, columns, keyLength }: Write): Statement {
-  const key = writtenColumns(database, columns.slice(0, keyLength))
-  return statements((literals) => `SELECT COUNT(*) FROM ${tableSql(database, table)} WHERE ${sameSql(key, literals)}`)
+/** Selects a row if the table has the key. */
+export function existsSql(database: Database, { table, columns, rows: [row = []] }: Omit<Write, 'action'>): string {
+  return `SELECT 1 FROM ${tableSql(database, table)} WHERE ${sameSql(writtenColumns(database, columns), rowLiterals(row, columns))} LIMIT 1`
+}
+
+/** Returns the SQL for all rows, in as few parts as the server allows. */
+export function statementTexts(
+  { rows, columns }: Write,
+  { start, row, between, end }: Statement,
+  maxBytes: number,
+): readonly string[] {
+  const texts = rows.map((values) => row(rowLiterals(values, columns)))
+  return joinWithin(texts, between, maxBytes - Buffer.byteLength(start + end)).map((text) => start + text + end)
+}
+
+/** Joins texts into parts of less than `maxBytes`. A larger text is a part of its own. */
+export function joinWithin(texts: readonly string[], separator: string, maxBytes: number): readonly string[] {
+  const parts: string[][] = []
+  let bytes = Infinity
+  for (const text of texts) {
+    // A character has up to three bytes.
+    const size = 3 * (text.length + separator.length)
+    if (bytes + size > maxBytes) {
+      parts.push([])
+      bytes = 0
+    }
+    parts.at(-1)?.push(text)
+    bytes += size
+  }
+  return parts.map((part) => part.join(separator))
+}
+
+function rowLiterals(values: readonly SqlValue[], columns: readonly Column[]): readonly string[] {
+  return values.map((value, at) => literal(value, columns[at] as Column))
 }
 
 /** A statement for each row, all of which are sent at once. */

@@ -5,6 +5,7 @@ import mysql from 'mysql2'
 import { type Address, isTrue } from './connection-url.ts'
 import {
   type Column,
+  type Constraints,
   type Database,
   type Driver,
   fromSql,
@@ -19,12 +20,13 @@ import {
   tableSql,
   type WiderType,
   withoutRows,
+  writableColumns,
   type Write,
 } from './database.ts'
 import {
   creationSql,
-  dependentsSql,
-  hasConstraints,
+  dependenciesSql,
+  toConstraints,
   referencingTablesSql,
   tableIdSql,
   widerColumn,
@@ -39,10 +41,12 @@ import {
   TABLE_ACCESS_DENIED,
 } from './mysql-errors.ts'
 import { type Capabilities, prepareSession, queryRows } from './mysql-session.ts'
-import { existsStatement, literal, type Statement, buildStatement } from './mysql-statements.ts'
+import { buildStatement, existsSql, joinWithin, literal, statementTexts } from './mysql-statements.ts'
 
 /** How long closing a connection may wait for a statement. */
 const CLOSE_MS = 1_000
+/** The maximum size of a request with several statements. */
+const PIPELINE_BYTES = 512 << 10
 
 function rethrowWithHint(error: unknown): never {
   if ((error as { readonly code?: string }).code !== 'PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED') throw error
@@ -60,6 +64,11 @@ class MysqlDatabase implements Database {
   private readonly capabilities: Capabilities
   /** The tables and keys for which this transaction has found a unique index. */
   private readonly checkedKeys = new Set<string>()
+  /** What `target` has last read of each table: its columns, and the names of those that an insert must have. */
+  private readonly targets = new Map<
+    string,
+    { readonly columns: readonly Column[]; readonly required: readonly string[] }
+  >()
 
   private constructor(connection: mysql.Connection, capabilities: Capabilities) {
     this.connection = connection
@@ -126,16 +135,23 @@ class MysqlDatabase implements Database {
     // `SELECT *` would omit invisible columns.
     const names = shown.map(({ Field: name }) => this.quote(name ?? ''))
     const [, fields] = await this.promised.query(`SELECT ${names.join()} FROM ${tableSql(this, table)} LIMIT 0`)
-    return fields.map((field, at) => targetColumn(toColumn(field), shown[at] as NamedRow))
+    const columns = fields.map((field, at) => targetColumn(toColumn(field), shown[at] as NamedRow))
+    const required = writableColumns(
+      columns.map((column, at) => ({ column, hasDefault: shown[at]?.['Default'] !== null })),
+    )
+      .filter(({ column, hasDefault }) => !hasDefault && !column.isOptional && !column.isAutomatic)
+      .map(({ column }) => column.name)
+    this.targets.set(tableSql(this, table), { columns, required })
+    return columns
   }
 
-  async isOrderSensitive(table: TableName): Promise<boolean> {
+  async constraints(table: TableName): Promise<Constraints> {
     // A user who may write to a view, or to some columns, may lack the privilege to see the definition.
-    const mayNotice = await this.showCreateTable(table).then(hasConstraints, (error: unknown) => {
+    const definition = await this.showCreateTable(table).catch((error: unknown) => {
       if (errorNumber(error) !== TABLE_ACCESS_DENIED) throw error
-      return true
+      return ''
     })
-    return mayNotice || (await queryRows(this.connection, dependentsSql(table))).length > 0
+    return toConstraints(definition, await queryRows(this.connection, dependenciesSql(table)))
   }
 
   /** Without the id there is only the second in which the table was created. */
@@ -151,8 +167,7 @@ class MysqlDatabase implements Database {
   }
 
   async has(key: Omit<Write, 'action'>): Promise<boolean> {
-    const write = { ...key, action: 'add' } as const
-    return String((await this.run(write, existsStatement(this, write)))[0]) !== '0'
+    return (await queryRows(this.connection, existsSql(this, key)).catch(withoutRows)).length > 0
   }
 
   /** InnoDB checks after each row, so rows that reference each other could not be deleted together. */
@@ -197,30 +212,23 @@ class MysqlDatabase implements Database {
     return rows.map(([schema, name]) => ({ schema: String(schema), name: String(name) }))
   }
 
-  async write(write: Write): Promise<void> {
-    if (write.action === 'upsert') return this.upsert(write)
-    if (write.action !== 'add') return void (await this.run(write, buildStatement(this, write)))
-    // An insert that omits a column without a default is rejected, even if the row exists and there is nothing to insert.
-    const counts = await this.run(write, existsStatement(this, write))
-    const rows = write.rows.filter((_, at) => String(counts[at]) === '0')
-    if (rows.length > 0) await this.write({ ...write, action: 'insert', rows })
-  }
-
-  private async upsert(write: Write): Promise<void> {
-    await this.checkKey(write)
+  async write(writes: readonly Write[]): Promise<void> {
+    for (const write of writes) if (write.action === 'upsert') await this.checkKey(write)
     try {
-      await this.run(write, buildStatement(this, write))
+      await this.run(writes)
     } catch (error) {
       if (errorNumber(error) !== OUT_OF_RANGE || !/\bexp\(if\(/i.test((error as Error).message)) throw error
-      await this.explain(write, error)
+      await this.explain(writes, error)
     }
   }
 
   /** An upsert matched the row of another key. A plain insert fails at the same index, and names it. Among several rows, the sink finds the offending one. */
-  private async explain(write: Write, cause: unknown): Promise<void> {
-    if (write.rows.length > 1) throw new RefusedError('An upsert would change the row of another key.', { cause })
+  private async explain(writes: readonly Write[], cause: unknown): Promise<void> {
+    const write = writes.find(({ action }) => action === 'upsert')
+    if (write?.rows.length !== 1 || write !== writes.at(-1))
+      throw new RefusedError('An upsert would change the row of another key.', { cause })
     try {
-      await this.run(write, buildStatement(this, { ...write, action: 'insert' }))
+      await this.run([{ ...write, action: 'insert' }])
     } catch (error) {
       const [, entry, name = ''] = /^Duplicate entry '(.*)' for key '(.*)'$/s.exec((error as Error).message) ?? []
       if (entry === undefined) throw error
@@ -234,30 +242,17 @@ class MysqlDatabase implements Database {
     }
   }
 
-  /** Runs a statement for all rows, in as few parts as the server allows. Returns the values that it selects. */
-  private async run(write: Write, { start, row, between, end }: Statement): Promise<readonly unknown[]> {
-    const results: unknown[] = []
-    let rows: string[] = []
-    let length = 0
-    const send = async (): Promise<void> => {
-      const sql = start + rows.join(between) + end
-      if (rows.length === 1) checkSize(sql, this.capabilities.maxBytes)
-      const [found] = await this.promised.query(sql).catch(withoutRows)
-      results.push(...[found].flat(3))
+  /** Sends the statements in few requests. The server stops at the first error. */
+  private async run(writes: readonly Write[]): Promise<void> {
+    const { maxBytes } = this.capabilities
+    const texts = writes.flatMap((write) => {
+      const required = this.targets.get(tableSql(this, write.table))?.required
+      return statementTexts(write, buildStatement(this, write, required), maxBytes)
+    })
+    for (const sql of joinWithin(texts, ';', Math.min(maxBytes, PIPELINE_BYTES))) {
+      checkSize(sql, maxBytes)
+      await this.promised.query(sql).catch(withoutRows)
     }
-    for (const values of write.rows) {
-      const text = row(values.map((value, at) => literal(value, write.columns[at] as Column)))
-      // A character has up to three bytes.
-      if (rows.length > 0 && (length + text.length) * 3 > this.capabilities.maxBytes) {
-        await send()
-        rows = []
-        length = 0
-      }
-      rows.push(text)
-      length += text.length
-    }
-    await send()
-    return results
   }
 
   async *read({ sql, columns, pageRows }: Read): AsyncGenerator<readonly (readonly ReadValue[])[]> {
@@ -328,9 +323,9 @@ class MysqlDatabase implements Database {
   private async findUniqueIndexes(table: TableName, key: readonly Column[]): Promise<readonly string[]> {
     const rows = await this.show(`SHOW INDEX FROM ${tableSql(this, table)} WHERE Non_unique = 0`)
     const versioned = new Set(
-      (await this.target(table))?.flatMap(({ name, isComputed, kind }) =>
-        isComputed && kind === 'instant' ? name : [],
-      ),
+      this.targets
+        .get(tableSql(this, table))
+        ?.columns.flatMap(({ name, isComputed, kind }) => (isComputed && kind === 'instant' ? name : [])),
     )
     const listed = (names: readonly string[]): string =>
       names

@@ -66,11 +66,21 @@ export function toColumnArrays({ columns, rows }: Pick<Write, 'columns' | 'rows'
   return columns.map((_, at) => arrayText(rows.map((row) => elementText(row[at] as SqlValue))))
 }
 
-/** Foreign keys have triggers at both ends. Each partition of a table may have constraints of its own. */
-export const IS_ORDER_SENSITIVE = `
-  SELECT FROM pg_class c WHERE (c.oid = to_regclass($1) OR c.oid IN (SELECT inhrelid FROM pg_inherits WHERE inhparent = to_regclass($1)))
-  AND (relkind NOT IN ('r', 'p') OR relhasrules OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid)
-    OR (SELECT count(*) FROM pg_index WHERE indrelid = c.oid AND (indisunique OR indisexclusion)) > 1) LIMIT 1`
+/**
+ * Selects `Constraints` as JSON. Each partition of a table may have constraints of its own. Its foreign keys name other
+ * tables than the sink does, so their internal triggers count as unknown effects.
+ */
+export const CONSTRAINTS = `
+  SELECT json_build_object(
+    'hasUnknownEffects', bool_or(relkind NOT IN ('r', 'p') OR relhasrules
+      OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND (NOT tgisinternal OR relispartition OR c.oid <> to_regclass($1)))),
+    'hasSecondUniqueIndex', bool_or((SELECT count(*) FROM pg_index WHERE indrelid = c.oid AND (indisunique OR indisexclusion)) > 1),
+    'references', ARRAY(
+      SELECT json_build_object('child', child.relname, 'parent', parent.relname, 'parentColumn', attname)
+      FROM pg_constraint JOIN pg_class child ON child.oid = conrelid JOIN pg_class parent ON parent.oid = confrelid
+      JOIN pg_attribute ON attrelid = confrelid AND attnum = ANY (confkey)
+      WHERE pg_constraint.oid IN (SELECT tgconstraint FROM pg_trigger WHERE tgrelid = to_regclass($1)))) AS json
+  FROM pg_class c WHERE c.oid = ANY (to_regclass($1)::oid || ARRAY(SELECT inhrelid FROM pg_inherits WHERE inhparent = to_regclass($1)))`
 
 /** Another type resets the collation of a column. There is no row for a domain, which would lose its constraints and its default. */
 export const COLLATE_CLAUSE = `

@@ -1,9 +1,11 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Schema } from '@millrace/connect'
 import { Client, DatabaseError, type FieldDef, types as parsers } from 'pg'
 import type { Address } from './connection-url.ts'
 import {
   type Column,
   type ColumnKind,
+  type Constraints,
   type Database,
   type Driver,
   type ErrorKind,
@@ -19,14 +21,7 @@ import {
   withoutRows,
   type Write,
 } from './database.ts'
-import {
-  toColumnArrays,
-  COLLATE_CLAUSE,
-  IS_ORDER_SENSITIVE,
-  plainText,
-  WIDEST,
-  writeSql,
-} from './postgres-statements.ts'
+import { toColumnArrays, COLLATE_CLAUSE, CONSTRAINTS, plainText, WIDEST, writeSql } from './postgres-statements.ts'
 import { newType } from './postgres-types.ts'
 
 /** The kinds of the types in `pg_type`. */
@@ -66,6 +61,11 @@ const SESSION = `SET TIME ZONE 'UTC'; SET DateStyle = 'ISO'; SET IntervalStyle =
 const UNLIMITED = `SELECT set_config(name, '0', true) FROM pg_settings
   WHERE name IN ('statement_timeout', 'lock_timeout', 'transaction_timeout', 'idle_in_transaction_session_timeout')`
 
+/** How many statements are sent at once. After an error, the server logs another one for each of the rest. */
+const PIPELINE_DEPTH = 256
+/** How long closing a connection may wait for a statement. */
+const CLOSE_MS = 200
+
 class PostgresDatabase implements Database {
   // A stalled worker must not keep its locks from the task that takes over.
   readonly begin = `BEGIN; SET LOCAL idle_in_transaction_session_timeout = '5min'`
@@ -82,6 +82,7 @@ class PostgresDatabase implements Database {
       user,
       password,
       database: database === '' ? user : database,
+      pipeline: true,
       keepAlive: true,
       keepAliveInitialDelayMillis: 30_000,
       connectionTimeoutMillis: 30_000,
@@ -140,8 +141,9 @@ class PostgresDatabase implements Database {
     return columns
   }
 
-  async isOrderSensitive(table: TableName): Promise<boolean> {
-    return (await this.client.query(IS_ORDER_SENSITIVE, [tableSql(this, table)])).rowCount === 1
+  async constraints(table: TableName): Promise<Constraints> {
+    const { rows } = await this.client.query<{ json: string }>(CONSTRAINTS, [tableSql(this, table)])
+    return JSON.parse(rows[0]?.json as string) as Constraints
   }
 
   /** TRUNCATE gives a table another file, or all of its partitions. */
@@ -182,7 +184,17 @@ class PostgresDatabase implements Database {
     return rows
   }
 
-  async write(write: Write): Promise<void> {
+  async write(writes: readonly Write[]): Promise<void> {
+    const { stream } = this.client.connection
+    for (let at = 0; at < writes.length; at += PIPELINE_DEPTH) {
+      stream.cork()
+      const results = Promise.allSettled(writes.slice(at, at + PIPELINE_DEPTH).map((write) => this.send(write)))
+      stream.uncork()
+      for (const result of await results) if (result.status === 'rejected') throw result.reason
+    }
+  }
+
+  private async send(write: Write): Promise<void> {
     const { columns, rows } = write
     const { rowCount } = await this.client.query(writeSql(this, write), toColumnArrays(write)).catch(withoutRows)
     const key = columns.slice(0, write.keyLength)
@@ -221,8 +233,10 @@ class PostgresDatabase implements Database {
     return `'${plainText(value).replaceAll("'", "''")}'`
   }
 
+  /** Statements that are still running, for example waiting for row locks, are aborted with the connection. */
   async close(): Promise<void> {
-    await this.client.end()
+    await Promise.race([this.client.end(), sleep(CLOSE_MS, undefined, { ref: false })])
+    this.client.connection.stream.destroy()
   }
 }
 

@@ -5,6 +5,7 @@ import {
   updatableColumns,
   type Column,
   type ColumnKind,
+  type Constraints,
   type Database,
   type Driver,
   type ErrorKind,
@@ -12,6 +13,7 @@ import {
   isTable,
   type Read,
   type ReadValue,
+  type Reference,
   sameKeyError,
   type Selection,
   type SqlValue,
@@ -66,13 +68,21 @@ class SqliteDatabase implements Database {
     return columns?.map((one) => ({ ...one, keepsDigits: true, ...(loose.has(one.name) && { isLoose: true }) })) ?? null
   }
 
-  async isOrderSensitive({ schema, name }: TableName): Promise<boolean> {
+  async constraints({ schema, name }: TableName): Promise<Constraints> {
     const of = schema ?? 'main'
-    const sql = `SELECT 1 FROM ${this.quote(of)}.sqlite_schema AS s WHERE (type IN ('trigger', 'view') AND tbl_name = :name COLLATE NOCASE)
-      OR (type = 'table' AND EXISTS (SELECT 1 FROM pragma_foreign_key_list(s.name, :of) WHERE :name COLLATE NOCASE IN (s.name, "table")))
-      OR (SELECT count(*) FROM pragma_index_list(:name, :of) WHERE "unique" AND origin <> 'pk')
-        + EXISTS (SELECT 1 FROM pragma_table_info(:name, :of) WHERE pk) > 1`
-    return this.database.prepare(sql).get({ name, of }) !== undefined
+    const catalog = `${this.quote(of)}.sqlite_schema`
+    const flags = `SELECT EXISTS (SELECT 1 FROM ${catalog} WHERE type IN ('trigger', 'view') AND tbl_name = :name COLLATE NOCASE) AS effects,
+      (SELECT count(*) FROM pragma_index_list(:name, :of) WHERE "unique" AND origin <> 'pk')
+        + EXISTS (SELECT 1 FROM pragma_table_info(:name, :of) WHERE pk) AS indexes`
+    const references = `SELECT s.name AS child, "table" AS parent,
+        coalesce("to", (SELECT name FROM pragma_table_info("table", :of) WHERE pk = seq + 1), '') AS parentColumn
+      FROM ${catalog} AS s, pragma_foreign_key_list(s.name, :of) WHERE type = 'table' AND :name COLLATE NOCASE IN (s.name, "table")`
+    const { effects, indexes } = this.database.prepare(flags).get({ name, of }) ?? {}
+    return {
+      hasUnknownEffects: effects === 1,
+      hasSecondUniqueIndex: Number(indexes) > 1,
+      references: this.database.prepare(references).all({ name, of }) as unknown as readonly Reference[],
+    }
   }
 
   /** SQLite counts only the changes of all tables together. */
@@ -123,7 +133,11 @@ class SqliteDatabase implements Database {
     return rows.map(({ name }) => ({ schema: null, name: String(name) }))
   }
 
-  async write(write: Write): Promise<void> {
+  async write(writes: readonly Write[]): Promise<void> {
+    for (const write of writes) this.run(write)
+  }
+
+  private run(write: Write): void {
     const statement = this.database.prepare(writeSql(this, write))
     for (const row of write.rows) {
       const values: Record<string, SQLInputValue> = {}

@@ -1,4 +1,3 @@
-import { getOrInsert } from '@millrace/base'
 import type { SinkRecord } from '@millrace/connect'
 import {
   type Database,
@@ -7,10 +6,12 @@ import {
   type SqlValue,
   type TableName,
   RolledBackError,
+  type Write,
 } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import type { SinkSettings } from './sink-config.ts'
-import { isPartial, rowKey, mergeRows, type Row, TableBatch } from './table-batch.ts'
+import { isPartial, rowKey, mergeRows, type Row } from './table-batch.ts'
+import type { RowChange, WriteOrder } from './write-order.ts'
 
 /** What a record does to its table, ready for the database. */
 export interface Change {
@@ -38,8 +39,7 @@ export class RolledBackByRejection extends RefusedError {
 
 export interface WriteOptions {
   readonly mode: SinkSettings['mode']
-  /** One of the tables is sensitive to the order of changes to different rows. */
-  readonly isOrdered: boolean
+  readonly order: WriteOrder
   /** Rejections roll back the whole transaction, so only trying each change alone identifies the offending one. */
   readonly triesSingly: boolean
   readonly isRejection: (error: unknown) => boolean
@@ -48,6 +48,8 @@ export interface WriteOptions {
 
 /** Writes changes in an open transaction, with the effect of their order. */
 export class ChangeWriter {
+  /** The number of inserts that were skipped, because the source has repeated them. */
+  duplicates = 0
   private readonly database: Database
   private readonly options: WriteOptions
   /** What the database has rejected so far, by the name of its row. */
@@ -60,22 +62,15 @@ export class ChangeWriter {
 
   /** Throws if the database rejects any of them. */
   async write(changes: readonly Change[]): Promise<void> {
-    const { mode, isOrdered } = this.options
-    const batches = new Map<string, TableBatch>()
-    const store = async (): Promise<void> => {
-      for (const batch of batches.values()) await batch.store(this.database)
-      batches.clear()
-    }
+    const { mode, order } = this.options
+    const pending: RowChange[] = []
+    const store = (): Promise<void> => this.database.write(order.statements(pending.splice(0), mode))
     for (const change of changes) {
       const { table, operation, row } = change
-      const name = plainName(table)
-      const isAlone = operation === 'truncate' || change.oldKeys.length > 0 || (change.hasMoved && isPartial(row))
-      if (isAlone || (isOrdered && batches.get(name)?.continues(operation, row) !== true)) await store()
-      if (isAlone) await (operation === 'truncate' ? this.database.empty(table) : this.move(change))
-      else {
-        const batch = getOrInsert(batches, name, () => new TableBatch(table, { mode, isOrdered }))
-        batch[operation](row)
-      }
+      if (operation === 'truncate' || change.oldKeys.length > 0 || (change.hasMoved && isPartial(row))) {
+        await store()
+        await (operation === 'truncate' ? this.database.empty(table) : this.move(change))
+      } else pending.push({ table, operation, row })
     }
     await store()
   }
@@ -109,8 +104,9 @@ export class ChangeWriter {
   private async writeOne(given: Change): Promise<void> {
     const change = await this.withWaiting(given)
     const error = await this.tryWrite([change])
-    if (error === null || (await this.wasInserted(change))) return
-    if (this.canWait(change, error)) this.waiting.set(rowId(change, change.row), { change, error })
+    if (error === null) return
+    if (await this.wasInserted(change)) this.duplicates++
+    else if (await this.canWait(change, error)) this.waiting.set(rowId(change, change.row), { change, error })
     else await this.options.reject(change.record, error)
   }
 
@@ -121,9 +117,16 @@ export class ChangeWriter {
   }
 
   /** A value that the table does not accept stays invalid, whatever comes later. */
-  private canWait({ operation, row }: Change, error: Error): boolean {
+  private async canWait({ table, operation, row, oldKeys }: Change, error: Error): Promise<boolean> {
     if (operation !== 'truncate' && (row.keyLength === 0 || this.options.mode === 'insert')) return false
-    return isPartial(row) || this.database.isRowConflict(error)
+    if (this.database.isRowConflict(error)) return true
+    if (!isPartial(row)) return false
+    // A repeated change that lacks a large value also fails if a later change has removed its row.
+    let exists = false
+    const lookUp = async (): Promise<void> => {
+      for (const key of [row, ...oldKeys]) exists ||= await this.database.has(extractKey(table, key))
+    }
+    return (await this.attempt([], lookUp)) === null && !exists
   }
 
   /** Settles what must not be written after this change, and takes over what it replaces. */
@@ -152,9 +155,14 @@ export class ChangeWriter {
     return [...this.waiting].flatMap(([name, { change }]) => (isMet(change) ? [[name, change] as const] : []))
   }
 
-  private async tryWrite(changes: readonly Change[]): Promise<Error | null> {
+  private tryWrite(changes: readonly Change[]): Promise<Error | null> {
+    return this.attempt(changes, () => this.write(changes))
+  }
+
+  /** Resolves with the error if the database rejects the work, which is then rolled back. */
+  private async attempt(changes: readonly Change[], work: () => Promise<void>): Promise<Error | null> {
     try {
-      await inSavepoint(this.database, () => this.write(changes))
+      await inSavepoint(this.database, work)
       return null
     } catch (failure) {
       const error = failure instanceof RolledBackError ? failure.cause : failure
@@ -168,19 +176,20 @@ export class ChangeWriter {
   private async move({ table, operation, row, oldKeys }: Change): Promise<void> {
     const { database } = this
     const key = extractKey(table, row)
+    const writes: Write[] = []
     let isRenamed = false
     let isThere = await database.has(key)
     const canRename = operation === 'write' && key.columns.every((one) => !(one.isFixed ?? one.isComputed))
     for (const former of oldKeys.map((one) => extractKey(table, one)))
       if (!isThere && canRename && (await database.has(former))) {
         const rows = [[...former.rows[0], ...key.rows[0]]]
-        await database.write({ ...key, action: 'update', columns: [...former.columns, ...key.columns], rows })
+        writes.push({ ...key, action: 'update', columns: [...former.columns, ...key.columns], rows })
         isThere = isRenamed = true
-      } else await database.write({ ...former, action: 'delete' })
+      } else writes.push({ ...former, action: 'delete' })
     if (operation === 'write' && !isThere && isPartial(row) && this.options.mode !== 'update') throw lostValueError(row)
-    const batch = new TableBatch(table, { mode: isRenamed ? 'update' : this.options.mode, isOrdered: true })
-    batch[operation === 'delete' ? 'delete' : 'write'](row)
-    await batch.store(database)
+    const { mode, order } = this.options
+    const change: RowChange = { table, operation: operation === 'delete' ? 'delete' : 'write', row }
+    await database.write([...writes, ...order.statements([change], isRenamed ? 'update' : mode)])
   }
 }
 

@@ -12,6 +12,7 @@ import { type Column, type Database, type TableName, tableSql } from '../databas
 import type { Session } from '../database/session.ts'
 import { plainName } from '../database/table-name.ts'
 import type { ParsedRecord } from './key-changes.ts'
+import { NO_CHANGES, type RecentChanges, wasOvertaken, withChange } from './recent-changes.ts'
 import { advancePosition, isBefore, isSamePosition, type LogPosition, parseLogPosition } from './source-position.ts'
 
 /** What is stored of a partition. */
@@ -25,6 +26,8 @@ interface Applied {
   readonly timestamp: number
   /** Of the last change that was applied, with the greatest time so far. */
   readonly position: LogPosition | null
+  /** Absent if the earlier changes of the partition are unknown. */
+  readonly recent?: RecentChanges | undefined
   /** The last record was a duplicate delete, whose tombstone has no position of its own. */
   readonly skipsTombstone: boolean
 }
@@ -137,7 +140,10 @@ export class Progress {
     for (const step of steps) {
       const { source, offset } = step.record
       const { applied: former, committed } = this.previousCheckpoint(step.record, checkpoints)
-      const { applied, isDuplicate } = after(former ?? { ...BEGINNING, ...this.identity(source) }, step)
+      const { applied, isDuplicate } = after(
+        former ?? { ...BEGINNING, ...(offset === 0 && { recent: NO_CHANGES }), ...this.identity(source) },
+        step,
+      )
       checkpoints.set(source, { applied, committed, offset })
       const mayBeDuplicate = step.event.before === null && isSamePosition(applied.position, former?.position ?? null)
       if (!isDuplicate) fresh.push(mayBeDuplicate ? { ...step, mayBeDuplicate } : step)
@@ -147,7 +153,7 @@ export class Progress {
       one.committed,
       JSON.stringify(one.applied),
     ])
-    await database.write({ action: 'upsert', table: this.table, columns: this.columns, keyLength: KEY_LENGTH, rows })
+    await database.write([{ action: 'upsert', table: this.table, columns: this.columns, keyLength: KEY_LENGTH, rows }])
     return { fresh, notes: checkpoints }
   }
 
@@ -180,7 +186,7 @@ export class Progress {
     if (columns === null || offsets.length === 0) return
     const rows = offsets.map(([source, offset]) => [...this.rowKey(source), offset])
     const database = await this.session.open()
-    await database.write({ action: 'update', table, columns: columns.slice(0, -1), keyLength: KEY_LENGTH, rows })
+    await database.write([{ action: 'update', table, columns: columns.slice(0, -1), keyLength: KEY_LENGTH, rows }])
     for (const [source, committed] of offsets) {
       const checkpoint = this.known.get(source)
       if (checkpoint !== undefined) this.known.set(source, { ...checkpoint, committed })
@@ -207,7 +213,7 @@ export class Progress {
     const rows = [[...this.rowKey(source), 0, '']]
     await database.execute(database.begin)
     try {
-      await database.write({ action: 'upsert', table: this.table, columns, keyLength: KEY_LENGTH, rows })
+      await database.write([{ action: 'upsert', table: this.table, columns, keyLength: KEY_LENGTH, rows }])
     } finally {
       await database.execute('ROLLBACK').catch(() => undefined)
     }
@@ -266,18 +272,17 @@ export class Progress {
 const NO_CHECKPOINT: Checkpoint = { applied: null, committed: 0 }
 const BEGINNING = { next: 0, timestamp: -1, position: null, skipsTombstone: false } as const
 
-function after(
-  last: Applied,
-  { record, event }: ParsedRecord,
-): { readonly applied: Applied; readonly isDuplicate: boolean } {
+function after(last: Applied, step: ParsedRecord): { readonly applied: Applied; readonly isDuplicate: boolean } {
+  const { record, event } = step
   if (record.offset < last.next && record.timestamp <= last.timestamp) return { applied: last, isDuplicate: true }
   const read = { ...last, next: record.offset + 1, timestamp: Math.max(last.timestamp, record.timestamp) }
   if (event.source === null && event.operation === 'delete')
     return { applied: { ...read, skipsTombstone: false }, isDuplicate: last.skipsTombstone }
   const found = parseLogPosition(event)
-  if (isBefore(found, last.position))
+  if (found !== null && isBefore(found, last.position) && !wasOvertaken(last.recent, step, found))
     return { applied: { ...read, skipsTombstone: event.operation === 'delete' }, isDuplicate: true }
   // Once a record is applied, all after it must be, also if they were before.
   const position = advancePosition(found, last.position)
-  return { applied: { ...read, position, skipsTombstone: false }, isDuplicate: false }
+  const recent = found === null ? last.recent : withChange(last.recent, step, found)
+  return { applied: { ...read, position, recent, skipsTombstone: false }, isDuplicate: false }
 }

@@ -1,5 +1,12 @@
 import { isUnavailable, type SinkContext, type SinkRecord, type TopicPartition } from '@millrace/connect'
-import { type Database, inTransaction, RefusedError, SetupError, type TableName } from '../database/database.ts'
+import {
+  type Constraints,
+  type Database,
+  inTransaction,
+  RefusedError,
+  SetupError,
+  type TableName,
+} from '../database/database.ts'
 import type { Session } from '../database/session.ts'
 import { plainName } from '../database/table-name.ts'
 import { type ChangeEvent, changeEvent } from './change-event.ts'
@@ -12,6 +19,7 @@ import type { SinkConfig, SinkSettings } from './sink-config.ts'
 import { TableNames } from './table-names.ts'
 import { type TableChange, Tables } from './tables.ts'
 import { NeedsChange, Target } from './target.ts'
+import { WriteOrder } from './write-order.ts'
 
 /** A step that has an effect on a table. */
 interface Routed extends ParsedRecord {
@@ -63,6 +71,7 @@ export class RecordWriter {
   private readonly rounded: RoundedColumns
   /** They must not be rejected again when their batch is retried. */
   private readonly rejected = new WeakSet<SinkRecord>()
+  private duplicates = 0
 
   constructor(settings: SinkSettings, { session, context, progress }: WriterDeps) {
     this.settings = settings
@@ -85,8 +94,8 @@ export class RecordWriter {
       const steps = await this.route(
         records.some(isOldKeyHalf) && this.settings.deletes ? joinKeyChanges(read, whole) : read,
       )
-      if (!steps.some(isRouted)) return
       const sources = [...new Set(steps.map(({ record }) => record.source))]
+      if (!steps.some(isRouted) && this.progress?.hasCheckpoint(sources) !== true) return
       await this.progress?.identify(sources)
       const batch = { steps, sources, tried: new Map(), isSuspect: false, triesSingly: false }
       await this.withRetries((database) => this.attempt(database, batch))
@@ -145,7 +154,8 @@ export class RecordWriter {
           throw new Interruption('The cluster did not describe a topic.', { cause })
         })
         const tracksProgress = this.progress?.hasCheckpoint(batch.sources) === true
-        const notes = await inTransaction(database, () => this.write(database, batch, tracksProgress))
+        const { notes, duplicates } = await inTransaction(database, () => this.write(database, batch, tracksProgress))
+        this.reportDuplicates(duplicates)
         return this.progress?.confirm(notes)
       } catch (error) {
         this.progress?.invalidate()
@@ -161,9 +171,13 @@ export class RecordWriter {
     if (first !== undefined && other === undefined) await this.reject(first.record, cause as Error)
   }
 
-  private async write(database: Database, batch: Batch, tracksProgress: boolean): Promise<Checkpoints> {
-    const { targets, isOrdered } = await this.describe(database, batch)
-    const progress = tracksProgress || isOrdered || this.needsDeduplication(batch.steps) ? this.progress : null
+  private async write(
+    database: Database,
+    batch: Batch,
+    tracksProgress: boolean,
+  ): Promise<{ readonly notes: Checkpoints; readonly duplicates: number }> {
+    const { targets, order } = await this.describe(database, batch)
+    const progress = tracksProgress || order.isSensitive || this.needsDeduplication(batch.steps) ? this.progress : null
     if (progress?.isMissing === true) throw new OutOfTransactionStep(() => progress.create(database))
     const { fresh = batch.steps, notes = new Map() } = (await progress?.advance(database, batch.steps)) ?? {}
     const changes: Change[] = []
@@ -180,16 +194,21 @@ export class RecordWriter {
       }
     const writer = new ChangeWriter(database, {
       mode: this.settings.mode,
-      isOrdered,
+      order,
       triesSingly: batch.triesSingly,
       isRejection: (error) => this.session.classifyError(error) === 'refused',
       reject: (record, error) => this.reject(record, error),
     })
     await (batch.isSuspect ? writer.isolateRejected(changes) : writer.write(changes))
     await this.checkOwnership()
-    const duplicates = batch.steps.length - fresh.length
-    if (duplicates > 0) this.context.log.info({ records: duplicates }, 'skipped records that were already stored')
-    return notes
+    return { notes, duplicates: batch.steps.length - fresh.length + writer.duplicates }
+  }
+
+  private reportDuplicates(records: number): void {
+    if (records === 0) return
+    this.duplicates += records
+    this.context.gauge('duplicate_records', this.duplicates)
+    this.context.log.info({ records }, 'skipped records that were already stored')
   }
 
   /** Until the transaction ends, nobody can alter, rename or drop these tables. */
@@ -197,15 +216,15 @@ export class RecordWriter {
     const { settings, rounded } = this
     const wasTried = (change: TableChange): boolean => tried.has(changeName(change))
     const targets = new Map<TableName, Target>()
-    let isOrdered = false
+    const constraints = new Map<TableName, Constraints>()
     for (const table of new Set(steps.filter(isRouted).map((step) => step.table))) {
       const columns = await database.target(table)
       if (columns === null && !settings.creates)
         throw new SetupError(`The table ${plainName(table)} does not exist. Create it, or set auto.create=true.`)
-      isOrdered ||= columns !== null && (await database.isOrderSensitive(table))
+      if (columns !== null) constraints.set(table, await database.constraints(table))
       targets.set(table, new Target(table, columns, { settings, rounded, wasTried }))
     }
-    return { targets, isOrdered }
+    return { targets, order: new WriteOrder(constraints) }
   }
 
   /** Whether a duplicate would fail or lose a value, even in a table without constraints. */

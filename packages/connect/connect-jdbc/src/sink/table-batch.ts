@@ -3,9 +3,9 @@ import {
   type Action,
   updatableColumns,
   type Column,
-  type Database,
   type SqlValue,
   type TableName,
+  type Write,
 } from '../database/database.ts'
 import type { SinkSettings } from './sink-config.ts'
 
@@ -25,8 +25,9 @@ interface KeyChange {
 }
 
 /**
- * Changes of a table that are written together. Of several changes of a row only the last one applies, so that a statement names each row once, and deletes come
- * first. A table that is sensitive to this gets a batch for each run of changes of the same kind.
+ * Changes of a table that are written together. A change is left out if a later one overwrites all of it, a statement
+ * names each row once, and deletes come first. A table that is sensitive to this gets a batch for each run of changes
+ * of the same kind.
  */
 export class TableBatch {
   private readonly table: TableName
@@ -42,10 +43,11 @@ export class TableBatch {
     this.mode = mode
   }
 
-  /** Whether the same statement can take this change after the others. */
+  /** Whether the batch can take this change after the others. */
   continues(operation: 'write' | 'delete', row: Row): boolean {
     const { last } = this
-    if (last?.operation !== operation) return false
+    if (last === null) return true
+    if (last.operation !== operation) return false
     if (operation === 'delete') return true
     const isAlike = (value: SqlValue | undefined, at: number): boolean =>
       (value === undefined) === (last.row.values[at] === undefined)
@@ -58,8 +60,8 @@ export class TableBatch {
     const change = this.getKeyChange(row)
     const last = change.rows.at(-1)
     // In the mode `insert` a second row with the same key is an error, which the database reports.
-    if (last === undefined || this.mode === 'insert') change.rows.push(row)
-    else change.rows = [mergeRows(last, row)]
+    if (last !== undefined && this.mode !== 'insert' && overwrites(row, last)) change.rows.pop()
+    change.rows.push(row)
   }
 
   delete(row: Row): void {
@@ -70,36 +72,39 @@ export class TableBatch {
     change.rows = []
   }
 
-  async store(database: Database): Promise<void> {
-    const sorted = this.isOrdered ? [...this.changes.values()] : this.byKey()
-    await this.run(
-      database,
-      'delete',
-      sorted.flatMap(({ deleted }) => deleted ?? []),
-    )
-    const rows = [...sorted.flatMap((change) => change.rows), ...this.keyless]
-    const partial = rows.filter(isPartial)
-    if (partial.length === 0) return this.run(database, this.mode, rows)
-    await this.run(
-      database,
-      this.mode,
-      rows.filter((row) => !isPartial(row)),
-    )
-    // An upsert would fail if a column that it omits is NOT NULL, even where the row exists.
-    const known = partial.map(withoutUndefined)
-    await this.run(database, this.mode === 'insert' ? 'insert' : 'update', known)
-    if (this.mode === 'upsert') await this.run(database, 'add', known)
+  statements(): readonly Write[] {
+    let changes = this.isOrdered ? [...this.changes.values()] : this.byKey()
+    const writes = [
+      this.toWrites(
+        'delete',
+        changes.flatMap(({ deleted }) => deleted ?? []),
+      ),
+    ]
+    for (let at = 0; changes.length > 0; at++) {
+      writes.push(this.rowWrites(changes.flatMap(({ rows }) => rows[at] ?? [])))
+      changes = changes.filter(({ rows }) => rows.length > at + 1)
+    }
+    return [...writes.flat(), ...this.rowWrites(this.keyless)]
   }
 
-  /** One statement for all rows with the same columns. */
-  private async run(database: Database, action: Action, rows: readonly Row[]): Promise<void> {
-    const { table } = this
-    for (const [{ columns, keyLength }, group] of byColumns(rows)) {
+  private rowWrites(rows: readonly Row[]): readonly Write[] {
+    const { mode } = this
+    const whole = rows.filter((row) => !isPartial(row))
+    const partial = rows.filter(isPartial).map(withoutUndefined)
+    // An upsert would fail if a column that it omits is NOT NULL, even where the row exists.
+    const actions: readonly Action[] = mode === 'upsert' ? ['update', 'add'] : [mode]
+    return [...this.toWrites(mode, whole), ...actions.flatMap((action) => this.toWrites(action, partial))]
+  }
+
+  /** Returns one statement for all rows with the same columns. */
+  private toWrites(action: Action, rows: readonly Row[]): readonly Write[] {
+    if (rows.length === 0) return []
+    return byColumns(rows).flatMap(([{ columns, keyLength }, group]) => {
       const all = columns.map((column) => ({ column }))
-      if (action === 'update' && updatableColumns(all, keyLength).length === 0) continue
+      if (action === 'update' && updatableColumns(all, keyLength).length === 0) return []
       const values = group.map((row) => row.values as readonly SqlValue[])
-      await database.write({ action, table, columns, keyLength, rows: values })
-    }
+      return { action, table: this.table, columns, keyLength, rows: values }
+    })
   }
 
   /** Transactions of several tasks then lock rows in the same order. */
@@ -127,6 +132,13 @@ export function rowKey({ values, keyLength }: Row): string {
 function keyText(value: SqlValue | undefined): string {
   if (!(value instanceof Uint8Array)) return String(value)
   return Buffer.from(value.buffer, value.byteOffset, value.length).toString('latin1')
+}
+
+/** Whether nothing of the earlier row remains, so that it makes no difference whether the database would reject it. */
+function overwrites(later: Row, earlier: Row): boolean {
+  if (earlier.columns === later.columns && !isPartial(later)) return true
+  const { columns } = withoutUndefined(later)
+  return withoutUndefined(earlier).columns.every((column) => columns.includes(column))
 }
 
 /** The later row, with what only the earlier one has. */

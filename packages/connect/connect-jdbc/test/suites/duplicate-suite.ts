@@ -120,6 +120,32 @@ export function describeDuplicates(open: () => Promise<TestDatabase>): void {
       expect(await rowsOf('clock_ahead')).toEqual(expected)
     })
 
+    it.each([0, 450])('includes no change that later ones have overtaken, after %i others', async (count) => {
+      const { records, expected } = await create(
+        `overtaken_${count}`,
+        Array.from({ length: count + 20 }, (_, id) => id),
+      )
+      await using before = await runSink(jdbcSink, config())
+      await before.put(from(0, records.toSpliced(count, 1)))
+      await using after = await runSink(jdbcSink, config())
+      await after.put(from(records.length, records))
+      expect(await rowsOf(`overtaken_${count}`)).toEqual(expected)
+      expect(after.reports.gauges.get('duplicate_records') ?? 0).toBe(count)
+    })
+
+    it('continues from a row that an earlier release wrote', async () => {
+      const { records, expected } = await create('released', [1, 2, 3, 4])
+      await using before = await runSink(jdbcSink, config('insert'))
+      await before.put(from(0, records.slice(0, 3)))
+      const applied = `{"next":3,"timestamp":1000,"position":{"origin":"undefined,undefined,undefined,undefined,undefined,binlog,","transaction":"000001,undefined","outer":["18446744073709551619"],"inner":"3","ms":1000},"skipsTombstone":false,"topicId":"id-of-released"}`
+      await database.query(`UPDATE millrace_sink_progress SET applied = '${applied}' WHERE topic = 'released'`)
+      await using after = await runSink(jdbcSink, config('insert'))
+      await after.put(from(0, [...records.slice(0, 3), ...records, ...records]))
+      expect(after.rejected).toEqual([])
+      expect(after.reports.gauges.get('duplicate_records')).toBe(10)
+      expect(await rowsOf('released')).toEqual(expected)
+    })
+
     it('inserts the rows of the last change once when the source repeats it', async () => {
       const { records, expected } = await create('last_again', [1, 2, 3, 4])
       const all = records.map((record, at) => withSource(record, { pos: Math.min(at, 1) }))

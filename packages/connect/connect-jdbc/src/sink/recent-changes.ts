@@ -1,0 +1,51 @@
+// An earlier log position proves a duplicate only if the source never writes past a record that failed. Not every
+// worker guarantees that, so the progress of a partition also lists its last changes.
+import { crc32 } from 'node:zlib'
+import type { SinkRecord } from '@millrace/connect'
+import type { ParsedRecord } from './key-changes.ts'
+import { isBefore, type LogPosition } from './source-position.ts'
+
+/** The digests of the last changes that the sink has received, in two generations. */
+export interface RecentChanges {
+  /** The digests cover all changes after this position, or the whole partition if it is null. */
+  readonly since: LogPosition | null
+  readonly older: string
+  /** The position of the last change in `older`. */
+  readonly olderEnd: LogPosition | null
+  readonly newer: string
+}
+
+export const NO_CHANGES: RecentChanges = { since: null, older: '', olderEnd: null, newer: '' }
+
+const DIGEST_LENGTH = 7
+/** Each transaction writes the digests, so they must stay small. */
+const GENERATION_LENGTH = 100 * DIGEST_LENGTH
+
+export function withChange(
+  recent: RecentChanges | undefined,
+  { record, left }: ParsedRecord,
+  position: LogPosition,
+): RecentChanges {
+  const known = recent ?? { ...NO_CHANGES, since: position, olderEnd: position }
+  const newer = known.newer + digest(record, position) + (left === undefined ? '' : digest(left, position))
+  if (newer.length < GENERATION_LENGTH) return { ...known, newer }
+  return { since: known.olderEnd, older: newer, olderEnd: position, newer: '' }
+}
+
+/** Whether the sink has certainly not received this change, although it has received later ones. */
+export function wasOvertaken(
+  recent: RecentChanges | undefined,
+  { record }: ParsedRecord,
+  position: LogPosition,
+): boolean {
+  if (recent === undefined || (recent.since !== null && !isBefore(recent.since, position))) return false
+  return !(recent.older + recent.newer).includes(digest(record, position))
+}
+
+/** The rows of one statement may share a position, so the digest includes the key. */
+function digest({ key: { value } }: SinkRecord, { transaction, inner }: LogPosition): string {
+  const key: readonly unknown[] = typeof value === 'object' && value !== null ? Object.values(value) : [value]
+  return crc32([transaction, inner, ...key].join())
+    .toString(36)
+    .padStart(DIGEST_LENGTH, '0')
+}

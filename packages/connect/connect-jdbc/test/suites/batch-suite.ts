@@ -1,0 +1,75 @@
+import { type RecordToPut, runSink, type SinkRun } from '@millrace/connect'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { drawOf } from '../../../connect/test/draw.ts'
+import { batchSeeds, putInRandomBatches } from '../../../connect/test/random-batches.ts'
+import { jdbcSink } from '../../src/index.ts'
+import { UNAVAILABLE } from './categories.ts'
+import { keyed, type TestDatabase } from './place.ts'
+import { Shop, SHOP_TABLES } from './shop.ts'
+
+function asText(rows: ReadonlyMap<number, object>): readonly object[] {
+  return [...rows]
+    .toSorted(([one], [other]) => one - other)
+    .map(([, row]) =>
+      Object.fromEntries(Object.entries(row).map(([name, value]) => [name, value === null ? null : String(value)])),
+    )
+}
+
+export function describeBatches(open: () => Promise<TestDatabase>, seeds: number): void {
+  let database: TestDatabase
+  beforeAll(async () => {
+    database = await open()
+  })
+  afterAll(async () => {
+    await database?.[Symbol.asyncDispose]()
+  })
+
+  const start = (): Promise<SinkRun> =>
+    runSink(jdbcSink, {
+      'connection.url': database.url,
+      'insert.mode': 'upsert',
+      'pk.mode': 'record_key',
+      'delete.enabled': 'true',
+    })
+  const takeRows = async (table: string): Promise<readonly object[]> => {
+    const rows = await database.query(`SELECT * FROM ${table} ORDER BY id`)
+    await database.query(`DROP TABLE ${table}`)
+    return rows
+  }
+
+  describe.each(batchSeeds(seeds))('any batches and restarts (seed %i)', (seed) => {
+    it('give the same tables under foreign keys and unique indexes', async () => {
+      const draw = drawOf(seed)
+      const shop = new Shop(`shop_${seed}_`)
+      for (const sql of shop.definitions) await database.query(sql)
+      for (let step = 0; step < 150; step++) shop.change(draw)
+      await putInRandomBatches(shop.records, draw, start)
+      for (const table of SHOP_TABLES.toReversed())
+        expect(await takeRows(`shop_${seed}_${table}`)).toEqual(asText(shop.rows[table]))
+    })
+
+    it('give the same table when records lack columns, and the database rejects some', async () => {
+      const draw = drawOf(seed)
+      const table = `sparse_${seed}`
+      await database.query(
+        `CREATE TABLE ${table} (id INTEGER PRIMARY KEY, a INTEGER ${seed % 2 === 0 ? 'UNIQUE' : ''}, b INTEGER NOT NULL DEFAULT 0, body VARCHAR(40))`,
+      )
+      const rows = new Map<number, object>()
+      const records = Array.from({ length: 50 }, (_, step): RecordToPut => {
+        const id = draw(1, 6)
+        if (draw(1, 8) === 1) {
+          rows.delete(id)
+          return keyed(table, id)
+        }
+        const b = draw(1, 4) === 1 ? null : step
+        const fields = Object.fromEntries(
+          Object.entries({ a: step, b, body: `body ${step}` }).filter(() => draw(1, 3) > 1),
+        )
+        if (fields['b'] !== null) rows.set(id, { id, a: null, b: 0, body: null, ...rows.get(id), ...fields })
+        return keyed(table, id, { schema: null, value: { body: UNAVAILABLE, ...fields } })
+      })
+      await putInRandomBatches(records, draw, start)
+      expect(await takeRows(table)).toEqual(asText(rows))
+    })
+  })
+}
