@@ -14,6 +14,7 @@ import {
 import { HAS_SERVERS, startServer, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { elasticsearchSink } from '../src/index.ts'
+import { describeBatches } from '../test/batch-suite.ts'
 
 interface Hit {
   readonly _id: string
@@ -78,6 +79,15 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
     expect(await documents('partial')).toEqual({ a: { k: 4 } })
   })
 
+  describeBatches(async (name, mappings) => {
+    await request('PUT', `/${name}`, { mappings })
+    return {
+      url: server.settings['ENDPOINT'] as string,
+      documents: () => documents(name),
+      [Symbol.asyncDispose]: async () => void (await request('DELETE', `/${name}`)),
+    }
+  }, 6)
+
   describe('versions', () => {
     it('let the newest value win after partitions were added', async () => {
       await using first = await run({}, { topics: { moved: { id: 'one', partitions: 1 } } })
@@ -108,7 +118,10 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
 
     it('keep the newer value when records are read again, and count them', async () => {
       await using sink = await run()
-      // A record that is read again has its timestamp, too. That is its version if the server was slow to create the index.
+      // The sink would choose timestamps if the server were slow to create the index.
+      await request('PUT', '/replayed', {
+        mappings: { _meta: { document_versions: 'offsets of topic id-of-replayed with 1 partitions' } },
+      })
       const first = record('replayed', 'k', { n: 1 }, { offset: 0, timestamp: 1_000 })
       await sink.put([first, record('replayed', 'k', { n: 2 }, { timestamp: 2_000 })])
       // Records are read again only after the partition was given up.

@@ -1,6 +1,6 @@
 import { isRetriable } from '@millrace/base'
 import type { SinkContext } from '@millrace/connect'
-import type { Change } from './changes.ts'
+import { type Change, needsFields } from './changes.ts'
 import type { Config } from './config.ts'
 import { type Document, rawNumber } from './document.ts'
 import { type SearchResponse, ClusterBusyError, failureReason, type SearchServer } from './search-server.ts'
@@ -9,7 +9,7 @@ import { type SearchResponse, ClusterBusyError, failureReason, type SearchServer
 export type Outcome =
   | { readonly kind: 'stored' }
   /** The document has a newer version, or is already in the data stream. The version is 0 if the server does not report it. */
-  | { readonly kind: 'outdated'; readonly version: number }
+  | { readonly kind: 'outdated'; readonly version: bigint }
   /** The server rejects this document. */
   | { readonly kind: 'refused'; readonly error: Error }
   /** It must be retried. */
@@ -44,23 +44,29 @@ export class BulkWriter {
     this.context = context
   }
 
-  /** Reads the fields that keep their value, because a change replaces the whole document. */
+  /** Reads the fields that keep their value. Those that no document has remain in `kept`. */
   async complete(changes: readonly Change[]): Promise<readonly Change[]> {
-    const partial = changes.filter(({ kept }) => kept.length > 0)
-    if (partial.length === 0) return changes
-    const docs = partial.map(({ target, id, kept }) => ({ _index: target.name, _id: id, _source: kept }))
+    const reads = changes
+      .filter(needsFields)
+      .flatMap((change) => (change.origins ?? [change.id]).map((id) => ({ change, id })))
+    if (reads.length === 0) return changes
+    const docs = reads.map(({ change, id }) => ({ _index: change.target.name, _id: id, _source: change.kept }))
     const response = await this.server.request('POST', '/_mget', JSON.stringify({ docs }))
     const found = (response.body as { readonly docs?: readonly Found[] }).docs ?? []
-    const before = new Map(partial.map((change, at) => [change, found[at]]))
-    return changes.map((change) => {
-      if (change.kept.length === 0) return change
-      const { _source, error } = before.get(change) ?? { error: response.body }
+    const fields = new Map<Change, Document>()
+    for (const [at, { change, id }] of reads.entries()) {
+      const { _source, error } = found[at] ?? { error: response.body }
       if (error !== undefined) {
         const reason = failureReason({ ...response, body: { error } })
-        const text = `Document ${change.id} of ${change.target.name} cannot be read: ${reason}`
+        const text = `Document ${id} of ${change.target.name} cannot be read: ${reason}`
         throw reason.includes('illegal_argument') ? new Error(text) : new ClusterBusyError(text)
       }
-      return { ...change, document: { ...change.document, ..._source }, kept: [] }
+      fields.set(change, { ..._source, ...fields.get(change) })
+    }
+    return changes.map((change) => {
+      const own = fields.get(change)
+      if (own === undefined) return change
+      return { ...change, document: { ...change.document, ...own }, kept: change.kept.filter((name) => !(name in own)) }
     })
   }
 
@@ -77,7 +83,8 @@ export class BulkWriter {
         } catch (error) {
           if (!isRetriable(error)) throw error
           busy = error as Error
-          for (const [change] of batch) outcomes.set(change, { kind: 'busy', error: busy })
+          // A batch that was split may be partly stored.
+          for (const [change] of batch) if (!outcomes.has(change)) outcomes.set(change, { kind: 'busy', error: busy })
         }
     }
     await Promise.all(Array.from({ length: maxRequests }, sendAll))
@@ -126,7 +133,7 @@ function formatAction({ target, id, action, document, version }: Change): string
   const metadata = {
     _index: target.name,
     ...(id !== null && { _id: id }),
-    ...(version !== null && { version: rawNumber(version.number), version_type: 'external_gte' }),
+    ...(version !== null && { version: rawNumber(String(version.number)), version_type: 'external_gte' }),
     ...(action === 'update' && { retry_on_conflict: 5 }),
   }
   const actionLine = `${JSON.stringify({ [action]: metadata })}\n`
@@ -147,7 +154,7 @@ function responseItem({ body }: SearchResponse, at: number): Item {
 function toOutcome({ action, target, id }: Change, { status, error }: Item): Outcome {
   if (error === undefined) return STORED
   if (status === 409 && action !== 'update')
-    return { kind: 'outdated', version: Number(/current version \[(\d+)\]/.exec(error.reason)?.[1] ?? 0) }
+    return { kind: 'outdated', version: BigInt(/current version \[(\d+)\]/.exec(error.reason)?.[1] ?? 0) }
   const reason = [error.reason, error.caused_by?.reason].filter((one) => one !== undefined).join(': ')
   const text = `document ${id} of ${target.name}: ${error.type}: ${reason}`
   if (

@@ -4,9 +4,9 @@ import { type Document, DocumentFormat, documentId, InvalidRecordError, isRawNum
 import type { Indices } from './indices.ts'
 import type { OffsetIds } from './offset-ids.ts'
 import type { Target, Targets } from './targets.ts'
-import type { VersionKind, Versions } from './versions.ts'
+import { timestampVersion, type Version, versionAfter, type Versions } from './versions.ts'
 
-/** What happens to one document. Several records with the same key become one change. */
+/** What happens to one document. A change also stands for the records that it makes needless. */
 export interface Change {
   readonly target: Target
   /** Null: the server chooses one. */
@@ -18,13 +18,10 @@ export interface Change {
   readonly document: Document
   /** Fields that keep their value in the index, because the source did not send it. */
   readonly kept: readonly string[]
+  /** If the row had another key: the IDs of the documents that may have the `kept` fields, in order of preference. */
+  readonly origins?: readonly string[]
   /** A document is changed only if its version is not larger. Null: it is changed unconditionally. */
   readonly version: Version | null
-}
-
-export interface Version {
-  readonly number: string
-  readonly from: VersionKind | 'header'
 }
 
 /** Identifies a document. */
@@ -32,35 +29,43 @@ export function documentPath({ target, id }: Pick<Change, 'target' | 'id'>): str
   return `${target.name}/${id}`
 }
 
-/** Whether the server would reject the second change after the first. Offsets of a partition are always in order. */
+/**
+ * Returns one change that has the effect of both, or null if both must be sent. Documents are never combined, because
+ * the server may reject either. The first change must not be used afterwards.
+ */
+export function mergeChanges(first: Change, second: Change): Change | null {
+  const { records } = first
+  // A document of a data stream stays as it was created.
+  const isNeedless = second.action === 'create' || isOlder(second, first)
+  if (!isNeedless && !overwrites(second, first)) return null
+  records.push(...second.records)
+  if (isNeedless) return first
+  const version = second.version && (versionAfter(second.version, first.version?.number ?? 0n) ?? second.version)
+  return { ...second, records, version }
+}
+
+/** Whether the first change is outdated by the second. Offsets of a partition are always in order. */
 export function isOlder({ version }: Change, { version: before }: Change): boolean {
   if (version === null || before === null || version.from === 'offsets') return false
-  return BigInt(version.number) < BigInt(before.number)
+  return versionAfter(version, before.number) === null
 }
 
-/** Merges two changes of a document. The first one must not be used afterwards. */
-export function mergeChanges(first: Change, second: Change): Change {
-  const { records } = first
-  records.push(...second.records)
-  // A document of a data stream stays as it was created.
-  if (second.action === 'create' || isOlder(second, first)) return first
-  const isGone = first.action === 'delete'
-  if (second.action === 'update') {
-    const document = mergeDocuments(first.document, second.document)
-    return { ...second, records, document, action: isGone ? 'index' : first.action }
-  }
-  const sent = second.kept.filter((name) => name in first.document).map((name) => [name, first.document[name]] as const)
-  const kept = isGone ? [] : second.kept.filter((name) => first.kept.includes(name))
-  return { ...second, records, kept, document: { ...second.document, ...Object.fromEntries(sent) } }
+function overwrites(later: Change, earlier: Change): boolean {
+  if (later.origins !== undefined || earlier.origins !== undefined) return false
+  if (later.action === 'update') return earlier.action === 'update' && overwritesValue(later.document, earlier.document)
+  return later.kept.every((name) => earlier.kept.includes(name))
 }
 
-/** As the server merges a partial document: objects field by field, everything else as a whole. */
-function mergeDocuments(first: Document, second: Document): Document {
-  const entries = Object.entries(second).map(([name, value]) => {
-    const before = first[name]
-    return [name, isObject(before) && isObject(value) ? mergeDocuments(before, value) : value] as const
-  })
-  return { ...first, ...Object.fromEntries(entries) }
+/** The server merges objects field by field, and replaces everything else as a whole. */
+function overwritesValue(later: unknown, earlier: unknown): boolean {
+  if (!isObject(later)) return true
+  if (!isObject(earlier)) return false
+  return Object.keys(earlier).every((name) => Object.hasOwn(later, name) && overwritesValue(later[name], earlier[name]))
+}
+
+/** Whether the change needs fields from the index. An update leaves the fields of its own document as they are. */
+export function needsFields({ action, kept, origins }: Change): boolean {
+  return kept.length > 0 && (action === 'index' || origins !== undefined)
 }
 
 function isObject(value: unknown): value is Document {
@@ -91,8 +96,6 @@ export class Changes {
   private readonly versions: Versions
   private readonly ids: OffsetIds
   private readonly format: DocumentFormat
-  /** The latest timestamp in each partition, by its `source`. */
-  private readonly latest = new WeakMap<object, number>()
 
   constructor(config: Config, deps: ChangesDeps) {
     this.config = config
@@ -130,7 +133,7 @@ export class Changes {
     if (target.isStream)
       return { ...parts, id, action: 'create', document: this.withTimestamp(document, record), kept: [], version: null }
     if (this.config['write.method'] === 'upsert')
-      return { ...parts, id, action: 'update', document, kept: [], version: null }
+      return { ...parts, id, action: 'update', document, kept, version: null }
     return {
       ...parts,
       id,
@@ -190,20 +193,15 @@ export class Changes {
     const { 'external.version.header': name, 'write.method': method } = this.config
     if (method === 'upsert') return null
     if (name !== '') return { number: readNumber(record, name), from: 'header' }
-    const { source, offset, timestamp } = record
-    const from = await this.versions.versionKind(target, source.topic)
-    if (from === 'offsets') return { number: String(offset), from }
-    // Clocks of producers differ, but the order in the partition is right.
-    const latest = Math.max(this.latest.get(source) ?? 0, timestamp)
-    this.latest.set(source, latest)
-    return { number: String(latest), from }
+    const from = await this.versions.versionKind(target, record.source.topic)
+    return { number: from === 'offsets' ? BigInt(record.offset) : timestampVersion(record), from }
   }
 }
 
-function readNumber({ headers }: SinkRecord, name: string): string {
+function readNumber({ headers }: SinkRecord, name: string): bigint {
   const value = headers.findLast(({ key }) => key === name)?.value
   const text = value instanceof Uint8Array ? Buffer.from(value).toString() : String(value)
-  if (/^\d+$/.test(text)) return text
+  if (/^\d+$/.test(text)) return BigInt(text)
   throw new InvalidRecordError(`The header ${name}, which is the version of the document, is not an integer.`)
 }
 

@@ -1,7 +1,7 @@
 import { VERSION } from '@millrace/base'
 import type { SinkConnector } from '@millrace/connect'
 import { CONFIG } from './config.ts'
-import { RecordWriter } from './record-writer.ts'
+import { SearchSinkTask } from './sink-task.ts'
 import { validateConfig } from './validation.ts'
 
 /** Writes records as documents into Elasticsearch or OpenSearch. */
@@ -19,14 +19,14 @@ export const elasticsearchSink: SinkConnector<typeof CONFIG> = {
   config: CONFIG,
   validate: (config, { signal }) => validateConfig(config, signal),
   createTask() {
-    let writer: RecordWriter | null = null
+    let task: SearchSinkTask | null = null
     return {
-      start: (context) => void (writer = new RecordWriter(context)),
-      open: () => writer?.partitionsChanged(),
-      async put(records) {
-        await writer?.write(records)
-      },
-      stop: () => writer?.close(),
+      start: (context) => void (task = new SearchSinkTask(context)),
+      open: () => task?.open(),
+      put: async (records) => task?.put(records),
+      flush: () => task?.flush() ?? [],
+      close: (partitions) => task?.close(partitions) ?? [],
+      stop: () => task?.stop(),
     }
   },
 }

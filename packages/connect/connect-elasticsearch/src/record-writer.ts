@@ -1,19 +1,27 @@
+import { getOrInsert } from '@millrace/base'
 import type { SinkContext, SinkRecord, TopicPartition } from '@millrace/connect'
 import { BulkWriter, type Outcome } from './bulk.ts'
-import { type Change, Changes, mergeChanges, isOlder, KeylessTombstoneError, documentPath } from './changes.ts'
+import {
+  type Change,
+  Changes,
+  mergeChanges,
+  isOlder,
+  KeylessTombstoneError,
+  documentPath,
+  needsFields,
+} from './changes.ts'
 import type { Config } from './config.ts'
 import { InvalidRecordError } from './document.ts'
 import { Indices } from './indices.ts'
+import { isNewKeyHalf, joinKeyChanges, lostFieldsError } from './key-changes.ts'
 import { OffsetIds } from './offset-ids.ts'
 import { SearchServer } from './search-server.ts'
 import { Targets } from './targets.ts'
-import { Versions } from './versions.ts'
-
-/** As a timestamp it is in 2001. No partition reaches such an offset. */
-const MIN_TIMESTAMP = 1e12
+import { MIN_TIMESTAMP, versionAfter, Versions } from './versions.ts'
 
 /**
- * Writes the records of a task. Records with the same key become one change in which the last one wins, so requests can run concurrently.
+ * Writes the records of a task. A record is left out if a later one overwrites all of it, so that a document usually
+ * has one change, and requests can run concurrently.
  *
  * When the cluster is busy or unavailable, `write` rejects with a retriable error, and the worker retries with the same records. Only the rest is written then.
  */
@@ -26,11 +34,13 @@ export class RecordWriter {
   private readonly changes: Changes
   private readonly bulk: BulkWriter
   /** Records that are stored or skipped. */
-  private done = new WeakSet<SinkRecord>()
+  private readonly done = new WeakSet<SinkRecord>()
   /** The highest offset of each partition in the calls of `write` that have succeeded. */
   private readonly highest = new WeakMap<TopicPartition, number>()
   /** Documents whose records are written one by one, because the server has rejected their merged change. */
   private readonly single = new Set<string>()
+  /** The versions of the documents that these records must replace, although their own are lower. */
+  private readonly conflicts = new WeakMap<SinkRecord, bigint>()
   /** How many records were older than their documents, and how many of them were reported. */
   private readonly outdated = { count: 0, reported: 0 }
 
@@ -56,13 +66,16 @@ export class RecordWriter {
     const open = (): readonly SinkRecord[] => records.filter((record) => !this.done.has(record))
     for (let left = open(); left.length > 0; left = open()) await this.writeOnce(left)
     for (const { source, offset } of records) this.highest.set(source, Math.max(offset, this.highest.get(source) ?? 0))
-    this.done = new WeakSet()
     this.single.clear()
   }
 
   /** Partitions were assigned or revoked. */
   partitionsChanged(): void {
     this.versions.invalidateTopics()
+  }
+
+  hasOnePartition(topic: string): Promise<boolean> {
+    return this.versions.hasOnePartition(topic)
   }
 
   close(): void {
@@ -72,9 +85,10 @@ export class RecordWriter {
   private async writeOnce(records: readonly SinkRecord[]): Promise<void> {
     this.indices.expire()
     const wanted = await this.toChanges(records)
-    if (!(await this.versions.confirm())) return
-    const changes = await this.bulk.complete(wanted)
-    const maxRequests = this.single.size > 0 ? 1 : this.context.config['max.in.flight.requests']
+    if (!(await this.versions.confirm()) || (await this.switchesVersions(wanted))) return
+    const changes = await this.bulk.complete(this.nextRound(wanted))
+    const paths = changes.filter(({ id }) => id !== null).map(documentPath)
+    const maxRequests = new Set(paths).size < paths.length ? 1 : this.context.config['max.in.flight.requests']
     const outcomes = await this.bulk.write(changes, maxRequests)
     if (changes.some((one) => one.version?.from === 'offsets' && outcomes.get(one)?.kind === 'outdated'))
       this.versions.invalidateTopics()
@@ -84,38 +98,62 @@ export class RecordWriter {
       const outcome = outcomes.get(change)
       // The records of a document stay in order.
       if (outcome === undefined || waiting.has(documentPath(change))) continue
-      if (outcome.kind === 'busy') {
-        waiting.add(documentPath(change))
-        busy ??= outcome.error
-      } else await this.handleOutcome(change, outcome)
+      if (outcome.kind === 'busy') busy ??= outcome.error
+      if (outcome.kind !== 'busy' && (await this.settle(change, outcome)))
+        for (const record of change.records) this.done.add(record)
+      else if (change.id !== null) waiting.add(documentPath(change))
     }
     this.reportOutdated()
     if (busy !== null) throw busy
   }
 
-  /** Merges the records into one change for each document, except for those in `single`. */
+  /** Returns a change for each record that has an effect. */
   private async toChanges(records: readonly SinkRecord[]): Promise<readonly Change[]> {
     const changes: Change[] = []
-    const indexByKey = new Map<string, number>()
-    const waiting = new Set<string>()
     for (const record of records) {
       const change = await this.toChange(record)
-      if (change === null) {
-        this.done.add(record)
-        continue
-      }
-      const documentKey = documentPath(change)
-      const at = change.id === null ? undefined : indexByKey.get(documentKey)
-      const before = at === undefined ? undefined : changes[at]
-      if (at !== undefined && before !== undefined && !this.single.has(documentKey)) {
+      if (change === null) this.done.add(record)
+      else changes.push(change)
+    }
+    const topics = new Set(records.filter(isNewKeyHalf).map(({ source }) => source.topic))
+    if (topics.size === 0) return changes
+    for (const topic of topics) if (!(await this.hasOnePartition(topic))) topics.delete(topic)
+    return joinKeyChanges(changes, topics)
+  }
+
+  /** Switches an index from offsets to timestamps if a document has records in two partitions. */
+  private async switchesVersions(changes: readonly Change[]): Promise<boolean> {
+    const sources = new Map<string, TopicPartition | undefined>()
+    const moved = changes.find((change) => {
+      const source = change.records[0]?.source
+      return change.version?.from === 'offsets' && getOrInsert(sources, documentPath(change), () => source) !== source
+    })
+    if (moved !== undefined) await this.versions.useTimestamps(moved.target)
+    return moved !== undefined
+  }
+
+  /** Returns the changes that can be sent now, and merges them except for the documents in `single`. */
+  private nextRound(wanted: readonly Change[]): readonly Change[] {
+    const changes: Change[] = []
+    const lastIndex = new Map<string, number>()
+    const waiting = new Set<string>()
+    for (const change of wanted) {
+      const path = documentPath(change)
+      const paths = change.origins?.map((id) => documentPath({ ...change, id })) ?? [path]
+      const at = lastIndex.get(path) ?? changes.length
+      const before = this.single.has(path) || waiting.has(path) ? undefined : changes[at]
+      const merged = before === undefined ? null : mergeChanges(before, change)
+      if (before !== undefined && merged !== null) {
         if (isOlder(change, before)) this.outdated.count++
-        changes[at] = mergeChanges(before, change)
+        changes[at] = merged
         continue
       }
-      // Fields can only be kept when the previous change is in the index.
-      if (before !== undefined && change.kept.length > 0) waiting.add(documentKey)
-      if (waiting.has(documentKey)) continue
-      indexByKey.set(documentKey, changes.length)
+      // Fields can be read only when the earlier changes are in the index.
+      const mustWait = paths.some((one) => waiting.has(one) || (needsFields(change) && lastIndex.has(one)))
+      // The old document of a key change must stay until the new one is stored.
+      if (mustWait || change.origins !== undefined) for (const one of paths) waiting.add(one)
+      if (mustWait) continue
+      if (change.id !== null) lastIndex.set(path, changes.length)
       changes.push(change)
     }
     return changes
@@ -123,7 +161,10 @@ export class RecordWriter {
 
   private async toChange(record: SinkRecord): Promise<Change | null> {
     try {
-      return await this.changes.fromRecord(record)
+      const change = await this.changes.fromRecord(record)
+      const current = this.conflicts.get(record)
+      if (change === null || change.version === null || current === undefined) return change
+      return { ...change, version: versionAfter(change.version, current) ?? change.version }
     } catch (error) {
       if (!(error instanceof InvalidRecordError)) throw error
       const isSkipped = error instanceof KeylessTombstoneError || this.context.config['drop.invalid.message']
@@ -132,25 +173,42 @@ export class RecordWriter {
     }
   }
 
-  private async handleOutcome(change: Change, outcome: Exclude<Outcome, { kind: 'busy' }>): Promise<void> {
-    const { records, target, version } = change
-    const [record, ...more] = records
-    if (record === undefined) return
-    if (outcome.kind === 'refused') {
-      if (more.length > 0) return void this.single.add(documentPath(change))
-      await this.context.reject(record, outcome.error, this.context.config['behavior.on.malformed.documents'])
-    }
+  /** Resolves with false if the records of the change must be sent again. */
+  private async settle(change: Change, outcome: Exclude<Outcome, { kind: 'busy' }>): Promise<boolean> {
+    const { records, origins, kept } = change
+    const record = records[0] as SinkRecord
+    const mode = this.context.config['behavior.on.malformed.documents']
     if (outcome.kind === 'outdated') {
-      if (version?.from === 'offsets') {
-        const isTruncated = records.some(({ source, offset }) => offset <= (this.highest.get(source) ?? -1))
-        // An index that was filled from another one has its versions, but not its notes.
-        if (isTruncated || outcome.version >= MIN_TIMESTAMP) await this.versions.useTimestamps(target)
-        // The versions in the index can be those of the topic before it was recreated.
-        if ((await this.versions.versionKind(target, record.source.topic)) === 'timestamps') return
-      }
+      if (!(await this.isOutdated(change, outcome.version))) return false
       this.outdated.count += records.length
+    } else if (outcome.kind === 'refused') {
+      if (records.length > 1) this.single.add(documentPath(change))
+      else await this.context.reject(record, outcome.error, mode)
+      return records.length === 1
+    } else if (origins !== undefined && kept.length > 0) {
+      // A repeated key change also finds no document if the row has moved on, so by default this does not fail the task.
+      const error = lostFieldsError(change)
+      this.context.status(`storing records, with a warning: ${error.message}`)
+      await this.context.reject(record, error, mode ?? 'warn')
     }
-    for (const one of records) this.done.add(one)
+    return true
+  }
+
+  /** Decides whether a version conflict shows that the document is newer. If not, the next attempt replaces it. */
+  private async isOutdated({ records, target, version }: Change, current: bigint): Promise<boolean> {
+    if (version === null) return true
+    if (version.from !== 'offsets') {
+      if (current <= version.number || versionAfter(version, current) === null) return true
+      for (const record of records) this.conflicts.set(record, current)
+      return false
+    }
+    const { topic } = (records[0] as SinkRecord).source
+    const isTruncated = records.some(({ source, offset }) => offset <= (this.highest.get(source) ?? -1))
+    // An index that was filled from another one has its versions, but not its notes.
+    if (isTruncated || current >= MIN_TIMESTAMP || !(await this.hasOnePartition(topic)))
+      await this.versions.useTimestamps(target)
+    // The versions in the index can be those of the topic before it was recreated.
+    return (await this.versions.versionKind(target, topic)) === 'offsets'
   }
 
   private reportOutdated(): void {

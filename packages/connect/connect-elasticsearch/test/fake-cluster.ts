@@ -25,9 +25,11 @@ interface Mapping {
 
 interface ActionMetadata {
   readonly _index: string
-  readonly _id: string
+  readonly _id?: string
   readonly version?: number
 }
+
+export type Fields = Readonly<Record<string, unknown>>
 
 /** A server of this process that has an index for every name and takes every document, unless it has a newer version or must be created and exists. */
 export class FakeCluster implements AsyncDisposable {
@@ -37,6 +39,9 @@ export class FakeCluster implements AsyncDisposable {
   readonly documents = new Map<string, { readonly version: number; readonly document: unknown }>()
   /** Called before each request. A status that it returns is the answer. */
   intercept: (method: string, path: string) => number | null = () => null
+  /** Called for each item of a bulk request. A status that it returns is the result of that item. */
+  interceptItem: (document: Fields) => number | null = () => null
+  private readonly deletedVersions = new Map<string, number>()
   private readonly server: Server
   private readonly scheme: string
   private readonly answer: (request: BulkRequest) => OtherAnswer | null
@@ -69,6 +74,7 @@ export class FakeCluster implements AsyncDisposable {
   deleteIndices(): void {
     this.mappings.clear()
     this.documents.clear()
+    this.deletedVersions.clear()
   }
 
   /** Keeps the port, but ends every connection. */
@@ -89,6 +95,7 @@ export class FakeCluster implements AsyncDisposable {
     if (status !== null) return { status, body: { error: { type: 'injected', reason: 'by the test' } } }
     const bytes = Buffer.concat(parts)
     const text = (headers['content-encoding'] === 'gzip' ? gunzipSync(bytes) : bytes).toString()
+    if (path.includes('/_mget')) return this.read(text)
     if (!path.includes('/_bulk')) return this.map(path.split('/')[1] ?? '', text)
     const request = { path, headers, text, ids: Array.from(text.matchAll(/"_id":"([^"]*)"/g), ([, id = '']) => id) }
     this.written.push(request)
@@ -103,20 +110,61 @@ export class FakeCluster implements AsyncDisposable {
     return { status: 200, body: { [index]: { mappings: mapping } } }
   }
 
-  private store(text: string): readonly object[] {
-    const lines = text.split('\n').slice(0, -1)
-    return lines.flatMap((line, at) => {
-      if (at % 2 === 1) return []
-      const { index, create } = JSON.parse(line) as Readonly<Partial<Record<'index' | 'create', ActionMetadata>>>
-      const { _index, _id, version = 0 } = (index ?? create) as ActionMetadata
-      const documentKey = `${_index}/${_id}`
-      const stored = this.documents.get(documentKey)
-      if (stored !== undefined && (create !== undefined || version < stored.version)) {
-        const reason = `[${_id}]: version conflict, current version [${stored.version}]`
-        return [{ index: { status: 409, error: { type: 'version_conflict_engine_exception', reason } } }]
-      }
-      this.documents.set(documentKey, { version, document: JSON.parse(lines[at + 1] ?? '') })
-      return [{ index: { status: 200 } }]
+  private read(text: string): OtherAnswer {
+    const wanted = (JSON.parse(text) as { docs: readonly (ActionMetadata & { _source: string[] })[] }).docs
+    const docs = wanted.map(({ _index, _id, _source }) => {
+      const found = this.documents.get(`${_index}/${_id}`)?.document as Fields | undefined
+      return found === undefined ? {} : { _source: Object.fromEntries(_source.map((name) => [name, found[name]])) }
     })
+    return { status: 200, body: { docs } }
   }
+
+  private store(text: string): readonly object[] {
+    const lines = text
+      .trim()
+      .split('\n')
+      .map((line) => JSON.parse(line) as Fields)
+    const items: object[] = []
+    for (let line = lines.shift(); line !== undefined; line = lines.shift())
+      for (const [action, metadata] of Object.entries(line)) {
+        const body = action === 'delete' ? {} : (lines.shift() as Fields)
+        items.push({
+          [action]: this.apply(
+            action,
+            metadata as ActionMetadata,
+            action === 'update' ? (body['doc'] as Fields) : body,
+          ),
+        })
+      }
+    return items
+  }
+
+  private apply(
+    action: string,
+    { _index, _id = String(this.documents.size), version = 0 }: ActionMetadata,
+    fields: Fields,
+  ): object {
+    const status = this.interceptItem(fields)
+    if (status !== null) return { status, error: { type: 'injected', reason: 'by the test' } }
+    const path = `${_index}/${_id}`
+    const stored = this.documents.get(path)
+    const current = stored?.version ?? this.deletedVersions.get(path) ?? 0
+    if (version < current || (stored !== undefined && action === 'create')) {
+      const reason = `[${_id}]: version conflict, current version [${current}]`
+      return { status: 409, error: { type: 'version_conflict_engine_exception', reason } }
+    }
+    if (action === 'delete') {
+      this.documents.delete(path)
+      this.deletedVersions.set(path, version)
+    } else
+      this.documents.set(path, { version, document: action === 'update' ? updated(stored?.document, fields) : fields })
+    return { status: 200 }
+  }
+}
+
+/** Applies a partial update: objects are merged field by field, and anything else is replaced. */
+export function updated(old: unknown, part: unknown): unknown {
+  if (typeof old !== 'object' || typeof part !== 'object' || old === null || part === null) return part
+  const fields = Object.entries(part).map(([name, value]) => [name, updated((old as Fields)[name], value)] as const)
+  return { ...old, ...Object.fromEntries(fields) }
 }

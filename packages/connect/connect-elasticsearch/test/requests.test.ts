@@ -163,7 +163,7 @@ it('keeps values that an event does not have, in whatever form it says so', asyn
     event({ price: { scale: 2, value: Buffer.from([1, 0]) }, list: [1, 2], place: { note: 'old' } }),
     event({ price: { scale: 0, value: marker }, list: [...marker], place: { note: String(marker) } }),
   ])
-  const document: unknown = JSON.parse(cluster.written[0]?.text.split('\n')[1] ?? '')
+  const document: unknown = JSON.parse(cluster.written.at(-1)?.text.split('\n')[1] ?? '')
   expect(document).toEqual({ price: 2.56, list: [1, 2], place: { note: String(marker) } })
 })
 

@@ -90,3 +90,23 @@ it('stores the values that follow a truncation of the partition, although their 
   expect(stored).toEqual([{ value: 'new' }, { value: 'new' }])
   expect(await sink.flush()).toMatchObject([{ offset: 8 }])
 })
+
+it.each([
+  ['offsets of topic a with 3 partitions', 1_000],
+  ['timestamps', 1_700_000_000_000],
+])(
+  'continues an index of an earlier release, whose versions are %s, when a key changes its partition',
+  async (kind, version) => {
+    await using cluster = await FakeCluster.start()
+    cluster.mappings.set('orders', { _meta: { document_versions: kind } })
+    cluster.documents.set('orders/key', { version, document: { value: 'old' } })
+    await using sink = await runSink(
+      elasticsearchSink,
+      { 'connection.url': cluster.url },
+      { topics: { orders: { id: 'a', partitions: 3 } } },
+    )
+    await sink.put([{ ...record('orders', 5, ['key', 'new']), partition: 1, timestamp: 1_700_000_000_002 }])
+    await sink.put([{ ...record('orders', 1_001, ['key', 'late']), timestamp: 1_700_000_000_001 }])
+    expect(cluster.documents.get('orders/key')?.document).toEqual({ value: 'new' })
+  },
+)

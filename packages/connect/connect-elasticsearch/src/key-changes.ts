@@ -1,0 +1,63 @@
+// Sources write a changed key as a tombstone and a new row, marked by headers. The new row may lack its large values,
+// which only the old document has. So the sink writes the new document first, and then deletes the old one.
+import { isTombstone, parseExactly, type SinkRecord } from '@millrace/connect'
+import { type Change, documentPath } from './changes.ts'
+import { documentId } from './document.ts'
+
+/** Whether the record deletes a row because it gets another key. */
+export function isOldKeyHalf(record: SinkRecord): boolean {
+  return isTombstone(record) && record.headers.some(({ key }) => key === '__debezium.newkey')
+}
+
+/** Whether the record creates a row that had another key. */
+export function isNewKeyHalf({ headers }: SinkRecord): boolean {
+  return headers.some(({ key }) => key === '__debezium.oldkey')
+}
+
+/**
+ * Gives `origins` to the new rows that lack values, and moves the deletes of their old documents behind them. Each
+ * change has one record. `ordered` has the topics with one partition. Elsewhere only the delete shows that the old
+ * document is up to date.
+ */
+export function joinKeyChanges(changes: readonly Change[], ordered: ReadonlySet<string>): readonly Change[] {
+  const byDocument = Map.groupBy(changes.entries(), ([, change]) => documentPath(change))
+  const slots = changes.map((change) => [change])
+  for (const [at, change] of changes.entries()) {
+    const {
+      target,
+      id,
+      kept,
+      records: [record],
+    } = change
+    if (id === null || kept.length === 0 || record === undefined || !isNewKeyHalf(record)) continue
+    const oldId = readOldId(record)
+    const ofOld = oldId === null ? [] : (byDocument.get(documentPath({ target, id: oldId })) ?? [])
+    const isHalf = (entry: readonly [number, Change] | undefined): boolean =>
+      entry?.[1].records.every(isOldKeyHalf) === true
+    const earlier = ofOld.filter(([index]) => index < at)
+    const deletes = earlier.slice(earlier.findLastIndex((entry) => !isHalf(entry)) + 1)
+    let origins = [id]
+    // A document with the new ID shows that the change is repeated, unless the sink gets no deletes.
+    if (oldId !== null && (deletes.length > 0 || isHalf(ofOld[earlier.length]))) origins = [id, oldId]
+    else if (oldId !== null && ordered.has(record.source.topic)) origins = [oldId, id]
+    slots[at] = [{ ...change, origins }, ...deletes.flatMap(([index]) => slots[index]?.splice(0) ?? [])]
+  }
+  return slots.flat()
+}
+
+/** Returns null if the header has no key that can be an ID. */
+function readOldId({ headers }: SinkRecord): string | null {
+  const key = headers.findLast((header) => header.key === '__debezium.oldkey')?.value
+  try {
+    // The default header converter leaves a key with very large numbers as text.
+    return documentId(typeof key === 'string' && key.startsWith('{') ? parseExactly(key) : key)
+  } catch {
+    return null
+  }
+}
+
+export function lostFieldsError({ target, id, kept }: Change): Error {
+  return new Error(
+    `Document ${id} of ${target.name} was written without ${kept.join(', ')}: the key of its row has changed, and the old document was not available. Read the row again with an incremental snapshot. To prevent this, use a topic with one partition, or REPLICA IDENTITY FULL at the source.`,
+  )
+}

@@ -1,0 +1,80 @@
+import { isRetriable } from '@millrace/base'
+import type { SinkContext, SinkOffset, SinkRecord, SinkTask, TopicPartition } from '@millrace/connect'
+import type { Config } from './config.ts'
+import { isOldKeyHalf } from './key-changes.ts'
+import { RecordWriter } from './record-writer.ts'
+
+/** How long the delete of a key change waits for its new row, which a filter may have dropped. */
+const KEY_CHANGE_MS = 5 * 60_000
+/** A key change begins with a flattened delete event, a tombstone, or both. */
+const MAX_HELD = 2
+
+/** Passes records to the writer, so that neither a batch nor a committed offset ends within a key change. */
+export class SearchSinkTask implements SinkTask<Config> {
+  private readonly writer: RecordWriter
+  /** The next offsets of the partitions that have advanced since the last flush. */
+  private readonly stored = new Map<TopicPartition, number>()
+  private readonly held = new Map<TopicPartition, { readonly records: readonly SinkRecord[]; readonly dueMs: number }>()
+
+  constructor(context: SinkContext<Config>) {
+    this.writer = new RecordWriter(context)
+  }
+
+  open(): void {
+    this.writer.partitionsChanged()
+  }
+
+  async put(records: readonly SinkRecord[]): Promise<void> {
+    const continued = [...this.held].filter(([source]) => records.some((record) => record.source === source))
+    const all = [...continued.flatMap(([, one]) => one.records), ...records]
+    const later = await this.incompleteKeyChanges(all)
+    await this.store(all.filter((record) => !later.includes(record)))
+    for (const [source, own] of Map.groupBy(later, (record) => record.source))
+      this.held.set(source, { records: own, dueMs: Date.now() + KEY_CHANGE_MS })
+  }
+
+  async flush(): Promise<readonly SinkOffset[]> {
+    for (const { records, dueMs } of this.held.values())
+      try {
+        if (Date.now() >= dueMs) await this.store(records)
+      } catch (error) {
+        // The next flush tries again.
+        if (!isRetriable(error)) throw error
+      }
+    return this.takeOffsets()
+  }
+
+  /** The next task reads an unfinished key change again. */
+  close(partitions: readonly TopicPartition[]): readonly SinkOffset[] {
+    for (const partition of partitions) this.held.delete(partition)
+    return this.takeOffsets()
+  }
+
+  stop(): void {
+    this.writer.close()
+  }
+
+  /** In a topic with several partitions, the new row may go to another task. */
+  private async incompleteKeyChanges(records: readonly SinkRecord[]): Promise<readonly SinkRecord[]> {
+    const halves: SinkRecord[] = []
+    for (const [{ topic }, own] of Map.groupBy(records, ({ source }) => source)) {
+      const last = own.slice(own.findLastIndex((record) => !isOldKeyHalf(record)) + 1).slice(-MAX_HELD)
+      if (last.length > 0 && (await this.writer.hasOnePartition(topic))) halves.push(...last)
+    }
+    return halves
+  }
+
+  private async store(records: readonly SinkRecord[]): Promise<void> {
+    await this.writer.write(records)
+    for (const { source, offset } of records) {
+      this.stored.set(source, offset + 1)
+      this.held.delete(source)
+    }
+  }
+
+  private takeOffsets(): readonly SinkOffset[] {
+    const offsets = Array.from(this.stored, ([source, offset]) => ({ ...source, offset }))
+    this.stored.clear()
+    return offsets
+  }
+}
