@@ -94,6 +94,8 @@ export declare class Admin {
   backupStatus(options?: CallOptions): Promise<BackupStatus | null>;
   restoreCluster(url: string, options?: RestoreOptions): Promise<RestoreReport>;
   restoreTopic(topic: string, options?: RestoreTopicOptions): Promise<TopicRestoreReport>;
+  backUpAndDeleteTopic(name: string, options?: DeletionOptions): Promise<DeletionReport>;
+  undeleteTopic(name: string, options?: UndeleteOptions): Promise<UndeleteReport>;
   listRestorePoints(options?: BucketOptions): Promise<readonly RestorePoint[]>;
   verifyBackup(options?: RestorePointOptions): Promise<BackupVerification>;
   close(): void;
@@ -648,6 +650,17 @@ export interface DecodingOptions<K, V> extends RecordFormats<K, V> {
   readonly onUndecodable?: (record: ConsumedRecord, error: DecodingError) => unknown;
 }
 
+export interface DeletionOptions extends Omit<RestorePointOptions, 'at'> {
+  readonly topicId?: string;
+}
+
+export interface DeletionReport {
+  readonly name: string;
+  readonly pointAt: number | null;
+  readonly hasBucket: boolean;
+  readonly problem: string | null;
+}
+
 export type DeliveryReport<K = Data, V = Data> = {
   readonly record: ProducerRecord<K, V>;
   readonly sent: SentRecord;
@@ -674,6 +687,7 @@ export interface DescribeConfigsOptions extends CallOptions {
 
 export interface DescribeGroupsOptions extends CallOptions {
   readonly raw?: boolean;
+  readonly subscriptions?: boolean;
 }
 
 export interface DiagnosticsChannels {
@@ -759,6 +773,7 @@ export interface Format<T> {
     readonly key: string;
     readonly value: string;
   };
+  readonly readerSchema?: ReaderSchema | undefined;
 }
 
 export interface FormatContext {
@@ -889,6 +904,7 @@ export interface GroupMember {
   readonly target: readonly TopicPartition[] | null;
   readonly epoch: number;
   readonly newer: boolean | null;
+  readonly subscription?: readonly string[];
   readonly raw?: {
     readonly metadata: Uint8Array;
     readonly assignment: Uint8Array;
@@ -1337,6 +1353,12 @@ export interface QuotaFilter {
   readonly strict?: boolean;
 }
 
+export interface ReaderSchema {
+  readonly id: string;
+  load(context: FormatContext): Promise<void>;
+  resolve(value: unknown): unknown;
+}
+
 export interface Reassignment extends TopicPartition {
   readonly replicas: readonly number[];
   readonly adding: readonly number[];
@@ -1747,6 +1769,31 @@ export interface TransactionOffsets {
 export interface TransactionOptions {
   readonly signal?: AbortSignal;
   readonly retries?: number;
+}
+
+export interface UndeleteOptions extends RestorePointOptions, Pick<RestoreOptions, 'dryRun' | 'maxReplicationFactor'> {
+  readonly at?: number | Date;
+}
+
+export interface UndeleteReport {
+  readonly isDryRun: boolean;
+  readonly name: string;
+  readonly topicId: string;
+  readonly pointAt: number;
+  readonly isComplete: boolean;
+  readonly bytes: number;
+  readonly companions: readonly string[];
+  readonly partitions: readonly {
+    readonly partition: number;
+    readonly startOffset: number;
+    readonly endOffset: number;
+    readonly missing: number;
+  }[];
+  readonly groups: readonly {
+    readonly group: string;
+    readonly type: 'consumer' | 'share';
+  }[];
+  readonly notes: readonly string[];
 }
 
 export interface Voter {

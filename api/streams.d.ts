@@ -25,7 +25,7 @@ export declare function aggregator<V, R, S = R>(functions: Aggregate<V, R, S>): 
 declare class App {
   readonly name: string;
   stream<V = Uint8Array, K = string>(topic: string | readonly string[], options?: StreamOptions<K, V>): Stream<K | null, V>;
-  table<V = Uint8Array, K = string>(topic: string, options?: TableOptions<K, V>): Table<K, V>;
+  table<V = Uint8Array, K = string>(topic: string, options?: NamedTableOptions<K, V>): Table<K, V>;
   globalTable<V = Uint8Array, K = string>(topic: string, options?: TableOptions<K, V>): GlobalTable<K, V>;
   run(options: RunOptions): Promise<Worker>;
   check(options: CheckOptions): Promise<VersionCheck>;
@@ -70,6 +70,8 @@ export interface Description {
   readonly version?: number;
   readonly earlier?: Readonly<Record<string, number>>;
   readonly hasSortedKeys?: boolean;
+  readonly unsortedTopics?: readonly string[];
+  readonly keyFormats?: Readonly<Record<string, string>>;
   readonly parts: readonly SubTopologyDescription[];
   readonly globalTables: readonly string[];
   readonly internalTopics: readonly InternalTopic[];
@@ -141,6 +143,10 @@ export interface KeyTimers {
 export declare function max<V, T extends number | string>(of: (value: V) => T | null | undefined): Aggregate<V, T, T | null>;
 
 export declare function min<V, T extends number | string>(of: (value: V) => T | null | undefined): Aggregate<V, T, T | null>;
+
+export interface NamedTableOptions<K, V> extends TableOptions<K, V> {
+  readonly name?: string;
+}
 
 export interface PredictOptions extends AsyncOptions {
   readonly maxBatch?: number;
