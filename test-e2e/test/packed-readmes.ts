@@ -148,7 +148,8 @@ export function testPackedReadmes(installed: () => Promise<string>, timeoutMs: n
     await using server = await startServer('postgres')
     const sql = new Postgres(server.settings['URL'])
     await sql.connect()
-    await sql.query(ORDERS).finally(() => sql.end())
+    await sql.query(ORDERS)
+    await sql.end()
     await using _ = await createConnector('@millrace/connect-postgres', {
       ...login(server),
       5432: server.settings['PORT'],
@@ -163,7 +164,8 @@ export function testPackedReadmes(installed: () => Promise<string>, timeoutMs: n
       multipleStatements: true,
       allowPublicKeyRetrieval: true,
     })
-    await sql.query(ORDERS).finally(() => sql.end())
+    await sql.query(ORDERS)
+    await sql.end()
     await using _ = await createConnector('@millrace/connect-mysql', {
       ...login(server),
       3306: server.settings['PORT'],

@@ -99,7 +99,7 @@ const kafkajs =
 it.for([
   ['kcat', kcat, hasKcat()],
   ['Java', java, hasKafka],
-  ['kafkajs', kafkajs(original.Kafka as unknown as typeof Kafka), true],
+  ['kafkajs', kafkajs(original.Kafka), true],
   ['@millrace/kafkajs', kafkajs(Kafka), true],
 ] as const)(
   '%s schedules a record, and its pattern reads only what is due',

@@ -1,11 +1,15 @@
 import { readFileSync } from 'node:fs'
 import { runInNewContext } from 'node:vm'
 import { expect, it } from 'vitest'
-import { launcher } from '../../../scripts/node-check.ts'
 
 function poolSizeBeforeImport(command: string, env: NodeJS.ProcessEnv = {}): string | undefined {
-  const [code = ''] = launcher('>=22.15.0').split('void import')
-  runInNewContext(code, { process: { versions: process.versions, argv: ['node', 'millrace', command], env } })
+  const launcher = readFileSync(new URL('../../../scripts/launcher.cjs', import.meta.url), 'utf8')
+  const code = `${launcher.split('void import')[0]}}`
+  // Only the version check is called, and null accepts the version.
+  runInNewContext(code, {
+    require: () => () => null,
+    process: { versions: process.versions, argv: ['node', 'millrace', command], env },
+  })
   return env['UV_THREADPOOL_SIZE']
 }
 

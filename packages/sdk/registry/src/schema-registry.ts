@@ -39,12 +39,11 @@ export class SchemaRegistry {
     this.subjectNameStrategy = options.subjectNameStrategy ?? 'topic'
   }
 
-  /** Avro. Without a type parameter the type follows from a schema that is a literal. */
-  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- with two of them, avro<Order>() means the other signature
   /**
    * Returns an Avro format for the `key` or `value` of a producer or consumer. Without a type parameter, the type
    * follows from a schema that is a literal, unless `dates` is false.
    */
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- with two of them, avro<Order>() means the other signature
   avro<const S extends AvroSchema, _Inferred extends true>(
     options: SchemaFormatOptions & { readonly schema: S; readonly dates?: true },
   ): Format<AvroValue<S>>

@@ -23,7 +23,7 @@ it('a stored Avro value gets the defaults and aliases of a new schema, at any de
       { name: 'first', type: ['null', { type: 'record', name: 'Item', fields: own }] },
       { name: 'all', type: { type: 'map', values: { type: 'array', items: 'Item' } } },
     ]
-    return schemaRegistry({ url: server.url }).avro<unknown>({ schema: { type: 'record', name: 'Order', fields } })
+    return schemaRegistry({ url: server.url }).avro<object>({ schema: { type: 'record', name: 'Order', fields } })
   }
   const [stored, read] = await readBoth(
     format({ name: 'cost', type: 'int' }),

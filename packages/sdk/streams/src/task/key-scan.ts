@@ -36,10 +36,16 @@ export class KeyScan<K> {
   /** Visits, at least once, each key that exists when the job begins. */
   *each(visit: (key: K) => void): Job {
     const { keys, context, pageSize: limit } = this.deps
-    for (const key of this.uncommitted()) yield void visit(key)
+    for (const key of this.uncommitted()) {
+      visit(key)
+      yield
+    }
     for (let range: ScanRange = { limit }; ;) {
       const page = yield* this.read(range)
-      for (const bytes of page) yield void visit(keys.decode(bytes, context))
+      for (const bytes of page) {
+        visit(keys.decode(bytes, context))
+        yield
+      }
       if (page.length < limit) return
       range = { limit, gte: Buffer.concat([page.at(-1) as Uint8Array, Buffer.of(0)]) }
     }

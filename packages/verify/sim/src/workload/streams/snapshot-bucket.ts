@@ -17,7 +17,13 @@ export class SnapshotBucket {
       await process.sleep(draw.around(10))
       if (draw.between(1, 200) === 1) throw new Error('the snapshot storage does not respond')
     }
-    const call = <T>(run: () => T): Promise<T> => travel().then(run).finally(travel)
+    const call = async <T>(run: () => T): Promise<T> => {
+      try {
+        return await travel().then(run)
+      } finally {
+        await travel()
+      }
+    }
     return {
       put: (name, content) => call(() => void objects.set(name, content)),
       get: (name) => call(() => objects.get(name) ?? null),
