@@ -40,7 +40,9 @@ export async function confirm(options: ConfirmOptions, confirmation: Confirmatio
   }
   printError(text)
   if (effects.length === 0 || (await askYesOrNo(confirmation.question))) return true
-  throw new MillraceError('REQUEST_REFUSED', 'Nothing was changed.')
+  throw new MillraceError('REQUEST_REFUSED', 'Nothing was changed.', {
+    fix: 'To make the change, answer y or add --yes.',
+  })
 }
 
 /** Asks on standard error. The end of the input counts as no. */
