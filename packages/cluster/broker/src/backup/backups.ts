@@ -124,7 +124,7 @@ export class Backups {
   }
 
   /** Why no point can have the records of this topic; null if one can. */
-  obstacleFor(topic: string): string | null {
+  blockerFor(topic: string): string | null {
     const { image } = this.deps.membership
     if (isCovered(image, topic, { coversAll: coversAllTopics(image, this.properties()) })) return this.unavailableReason
     return isLoading(image, topic) ? 'its restore has not ended' : 'restore points do not cover it (backup.enable)'

@@ -32,10 +32,10 @@ export async function backUpAndDelete(
 ): Promise<DeletionReport> {
   const { context: broker, backups } = context.node.broker
   const { image } = broker
-  const obstacle = supports(metadataLevel(image), 'undelete')
-    ? (backups as Backups).obstacleFor(name)
+  const blocker = supports(metadataLevel(image), 'undelete')
+    ? (backups as Backups).blockerFor(name)
     : 'the upgrade of the cluster is not finalized'
-  if (obstacle !== null) return { name, pointAt: null, hasBucket: true, problem: obstacle }
+  if (blocker !== null) return { name, pointAt: null, hasBucket: true, problem: blocker }
   const pointAt = await closeAndDelete(context, { id: topicId, name }).catch(async (error: Error) => {
     // Rejects if this broker is stopping. Another one then reopens the topic.
     await context.bucket.sleep(0)
