@@ -49,7 +49,7 @@ export class NodeScheduler {
   private readonly deps: NodeSchedulerDeps
   /** The targets of all schedule topics. */
   private targets: readonly string[] = []
-  /** By the ID of the schedule topic. */
+  /** The keys are those of `keyOf`. */
   private readonly running = new Map<string, TopicScheduler>()
   private runtime: Runtime | null = null
   private opening: Promise<void> | null = null
@@ -80,7 +80,7 @@ export class NodeScheduler {
 
   isFull(target: string): boolean {
     const { id = '' } = this.deps.broker.context.image.topicByName(scheduleTopic(target)) ?? {}
-    return (this.running.get(id)?.size ?? 0) >= parseInteger(this.setting(target, 'scheduler.max.records'))
+    return (this.running.get(this.keyOf(id))?.size ?? 0) >= parseInteger(this.setting(target, 'scheduler.max.records'))
   }
 
   get problems(): readonly HealthReason[] {
@@ -140,11 +140,13 @@ export class NodeScheduler {
       if (partition?.replicas.includes(config.nodeId) !== true || scheduleTargetProblem(target) !== null) continue
       if (topicClosure(image, scheduleTopic(target)) === 'undeleting') continue
       const isLeader = partition.leader === config.nodeId
-      yield [
-        `${id}/${topicIncarnation(image, id)}`,
-        { target, isLeader, isActive: isLeader && this.mayDeliver(target) },
-      ]
+      yield [this.keyOf(id), { target, isLeader, isActive: isLeader && this.mayDeliver(target) }]
     }
+  }
+
+  /** An undeleted schedule has its old ID, but another log. */
+  private keyOf(topicId: string): string {
+    return `${topicId}/${topicIncarnation(this.deps.broker.context.image, topicId)}`
   }
 
   /** While either topic is a mirror, the source cluster delivers. One that is being restored is incomplete. */
