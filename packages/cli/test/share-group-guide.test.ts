@@ -88,5 +88,5 @@ test('the broker keeps a rejected and an exhausted job as dead letters, and both
   ])
 
   expect(await follow('Describe and reset a group')).toContain('START-OFFSET')
-  expect(await follow('Upgrade and downgrade')).toContain('Set share.version to 1.')
+  expect(await follow('Lower the feature level')).toContain('Set share.version to 1.')
 })

@@ -45,7 +45,7 @@ export const UNDELETE_BUGS: readonly PlantedBug[] = [
     bug('an undelete leaves the remote tier out', [
       'node/server/src/tiering/restore-point-plan.ts',
       'Math.max(saved.startOffset, log.startOffset)',
-      'log.tailOffset',
+      'Math.max(saved.endOffset, log.startOffset)',
     ]),
   ),
   withAccident(

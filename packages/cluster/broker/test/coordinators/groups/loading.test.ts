@@ -242,7 +242,7 @@ describe('while a partition is loading', () => {
   test('the offsets of a topic that is deleted are removed afterwards, also if there is a new one of its name', () => {
     const fixture = new GroupFixture()
     fixture.broker.topic('again')
-    const topicId = fixture.image.topicByName('again')?.id ?? ''
+    const topicId = 'id-of-the-deleted-one'
     fixture.changes((changes) => (changes.all = true))
     leave(fixture.replica, [['again', '1']])
     fixture.replica.readsFromDisk = true
@@ -256,10 +256,7 @@ describe('while a partition is loading', () => {
     const fixture = new GroupFixture()
     fixture.broker.topic('again')
     fixture.broker.topic('other')
-    const [topicId, otherId] = ['again', 'other'].map((name) => fixture.image.topicByName(name)?.id ?? '') as [
-      string,
-      string,
-    ]
+    const [topicId, otherId] = ['id-of-the-deleted-one', 'id-of-another-one']
     fixture.changes((changes) => (changes.all = true))
     leave(fixture.replica, [['again', '1']])
     fixture.lead()
