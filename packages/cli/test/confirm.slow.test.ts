@@ -55,6 +55,13 @@ test.each([
   expect(await state()).not.toBe(before)
 })
 
+test('a declined schema deletion does not blame the registry', async () => {
+  await using own = await createTestCluster({ registry: true, timeoutMs: 60_000 })
+  const line = ['schema', 'delete', 'orders-value', '--permanent', '--registry', String(own.registry)]
+  const { code, stderr } = await start(line, { stdin: input(['n\n']), terminal }).ended
+  expect([code, stderr]).toEqual([1, expect.stringMatching(/never be decoded[^]*add --yes\.\n$/)])
+})
+
 test('an open transaction survives a dry run and a declined abort', async () => {
   await admin.createTopic({ name: 'ledger' })
   await cluster.client.producer({ transactionalId: 'books' }).transaction(async (transaction) => {

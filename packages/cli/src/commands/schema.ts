@@ -126,15 +126,15 @@ const DELETED: ReadonlySet<number> = new Set([40404, 40406])
 /** Deletes a subject or one of its versions. With `permanent` it also completes a call that was interrupted between its two steps. */
 export async function deleteSchema(subject: string, options: DeleteOptions): Promise<void> {
   const { version, permanent = false, ifExists = false, json } = options
+  const what = version === undefined ? displayName(subject) : `version ${version} of ${displayName(subject)}`
+  const effects = () => [
+    `Producers will no longer find ${what} in the registry.`,
+    permanent
+      ? 'Records that were written with it can never be decoded again, unless another subject has the same schema.'
+      : 'Records that were written with it stay readable.',
+  ]
+  if (!(await confirm(options, { question: `Delete ${what}?`, effects }))) return
   await withRegistry(options, async ({ admin }) => {
-    const what = version === undefined ? displayName(subject) : `version ${version} of ${displayName(subject)}`
-    const effects = () => [
-      `Producers will no longer find ${what} in the registry.`,
-      permanent
-        ? 'Records that were written with it can never be decoded again, unless another subject has the same schema.'
-        : 'Records that were written with it stay readable.',
-    ]
-    if (!(await confirm(options, { question: `Delete ${what}?`, effects }))) return
     const step = async (last: boolean): Promise<boolean> => {
       try {
         if (version === undefined) await admin.deleteSubject(subject, { permanent: last })
