@@ -75,7 +75,7 @@ async function work({ bootstrap, stateDir, ...phase }: Order): Promise<Figures> 
 }
 
 async function runPhase(order: Order): Promise<void> {
-  const child = fork(import.meta.filename, process.argv.slice(2), { execArgv: [`--max-heap-size=${HEAP_MB}`] })
+  const child = fork(import.meta.filename, process.argv.slice(2), { execArgv: [`--max-old-space-size=${HEAP_MB}`] })
   process.once('exit', () => child.kill())
   child.once('message', (figures: Figures) => {
     const { phase, startSeconds, seconds, peakHeapMegabytes: heap, peakRssMegabytes: rss } = figures
