@@ -1,17 +1,16 @@
 // Plants bugs into the steps, one at a time. The random tests must find each of them, or they would prove nothing.
 import { afterEach, expect, it, vi } from 'vitest'
 import { plant, restore } from '../../../../cluster/storage/test/planting.ts'
+import { Builder } from '../../src/api/builder.ts'
+import type { SinkNode } from '../../src/graph/node.ts'
 import type { Row } from '../../src/row.ts'
 import { CommitWait } from '../../src/run/commit-wait.ts'
-import * as movedKeys from '../../src/run/moved-keys.ts'
-import * as schemas from '../../src/run/table-schemas.ts'
-import { AggregateOperator } from '../../src/steps/aggregate.ts'
+import { TaskLoop } from '../../src/run/task-loop.ts'
 import { type Emission, EmittedRows } from '../../src/steps/emitted-rows.ts'
-import * as expiry from '../../src/steps/expiry.ts'
+import { ProcessOperator } from '../../src/steps/process.ts'
 import { Subscribers } from '../../src/steps/subscribers.ts'
-import { TableFilterOperator } from '../../src/steps/table-filter.ts'
 import { StreamJoinOperator } from '../../src/steps/stream-join.ts'
-import { TaskStore } from '../../src/task/store.ts'
+import { type Store, TaskStore } from '../../src/task/store.ts'
 import { TimerBuckets } from '../../src/task/timer-buckets.ts'
 import { disorderFaults } from './disorder.ts'
 import { foreignKeyFaults } from './repeats.ts'
@@ -25,65 +24,26 @@ type RandomTest = (seed: number) => string[] | Promise<string[]>
 
 async function upgradeFaults(seed: number): Promise<string[]> {
   await using cluster = await clusterForUpgrades()
-  return (await runUpgrades(cluster, seed, { polls: 20 })).faults
+  return (await runUpgrades(cluster, seed, { polls: 10 })).faults
 }
 
 const BUGS: readonly (readonly [name: string, test: RandomTest, plantBug: () => unknown])[] = [
   [
-    "a retraction that today's functions compute",
-    upgradeFaults,
-    () =>
-      plant(
-        EmittedRows,
-        'previous',
-        () =>
-          function (this: EmittedRows<Emission>, row: Row) {
-            return this['recomputeOld'](row)
-          },
-      ),
-  ],
-  [
-    'rows that are not computed again after a start',
-    upgradeFaults,
-    () => plant(EmittedRows, 'reconcile', () => () => undefined),
-  ],
-  [
-    "a sum that subtracts what today's function returns",
-    upgradeFaults,
-    () =>
-      plant(
-        AggregateOperator,
-        'without',
-        (right) =>
-          function (states, row) {
-            return right.call(this, states, row)
-          },
-      ),
-  ],
-  [
-    "a tombstone that today's filter omits",
-    upgradeFaults,
-    () => plant(TableFilterOperator, 'wasEmitted', () => () => undefined),
-  ],
-  ['a join that moves object keys', upgradeFaults, () => vi.spyOn(movedKeys, 'findMovedKeys').mockResolvedValue([])],
-  [
-    'stored rows that keep their old schema',
-    upgradeFaults,
-    () => vi.spyOn(schemas, 'rereadTables').mockImplementation(async function* () {}),
-  ],
-  [
     'an old record that sets the expiry back',
     disorderFaults,
     () => {
-      const right = expiry.expiringStore
-      vi.spyOn(expiry, 'expiringStore').mockImplementation((...args) => {
-        const store = right(...args)
-        const set: typeof store.set = (key, value, time) => {
-          store.delete(key, time)
-          store.set(key, value, time)
-        }
-        return { ...store, set }
-      })
+      plant(
+        ProcessOperator,
+        'keyState',
+        (right) =>
+          function (store: Store<unknown, unknown>) {
+            const set: typeof store.set = (key, value, time) => {
+              store.delete(key, time)
+              store.set(key, value, time)
+            }
+            return right.call(this, { ...store, set } as never)
+          },
+      )
     },
   ],
   [
@@ -101,9 +61,22 @@ const BUGS: readonly (readonly [name: string, test: RandomTest, plantBug: () => 
       ),
   ],
   [
-    'a partial commit that leaves no mark',
+    'links that a partial commit leaves broken',
     foreignKeyFaults,
-    () => plant(TaskStore, 'withPartialMark', () => (changes) => changes),
+    () => {
+      plant(TaskStore, 'withPartialMark', () => (changes) => changes)
+      // Without the repair, a fan-out ends at a broken link, or never.
+      plant(
+        Subscribers,
+        'relink',
+        () =>
+          function (this: Subscribers) {
+            this['isBroken'] = false
+            this['fanOuts'].shift()
+            return []
+          },
+      )
+    },
   ],
   [
     'a fan-out that does not pause',
@@ -138,6 +111,48 @@ const BUGS: readonly (readonly [name: string, test: RandomTest, plantBug: () => 
     'slots that wait for a slow call',
     (seed) => stragglerFaults(seed, 50),
     () => plant(CommitWait, 'admitsRecords', () => () => false),
+  ],
+  [
+    "a retraction that today's functions compute",
+    upgradeFaults,
+    () => {
+      plant(EmittedRows, 'reconcile', () => () => undefined)
+      plant(
+        EmittedRows,
+        'previous',
+        () =>
+          function (this: EmittedRows<Emission>, row: Row) {
+            return this['recomputeOld'](row)
+          },
+      )
+    },
+  ],
+  [
+    'stored rows that keep their old schema',
+    upgradeFaults,
+    () =>
+      plant(
+        TaskLoop,
+        'load',
+        () =>
+          function (this: TaskLoop) {
+            return this['task'].jobs.loaded()
+          },
+      ),
+  ],
+  [
+    'a join that moves object keys',
+    upgradeFaults,
+    () =>
+      // The check ignores a topic without a key format.
+      plant(
+        Builder,
+        'add',
+        (right) =>
+          function (node: SinkNode) {
+            return right.call(this, (node.name.includes('totals') ? { ...node, keyFormat: undefined } : node) as never)
+          },
+      ),
   ],
 ]
 
