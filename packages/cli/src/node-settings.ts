@@ -35,7 +35,7 @@ export function nodeSettings({ config, override }: SettingsOptions): NodeSetting
   const flags = parseOverrides(override)
   // Problems are sorted by line, so line numbers continue across sources.
   const all = [...withVariables(file.settings, settings), ...flags].map((setting, at) => ({ ...setting, line: at + 1 }))
-  const read = readSettings(all, hostname())
+  const read = requireLogins(readSettings(all, hostname()))
   const advice = (key: string): string =>
     `Put such settings in the file, or set the variable ${settingToVariable(key)}.`
   const exposed = exposedSecrets('--override', flags, advice)
@@ -46,12 +46,30 @@ export function nodeSettings({ config, override }: SettingsOptions): NodeSetting
   }
 }
 
-/** The error for invalid settings. It lists all problems with their origins. */
-export function invalidSettings({ problems }: Pick<ReadConfig, 'problems'>, config: string | undefined): MillraceError {
+/** Bitnami's image takes its users from a variable. Whoever sets it expects that clients must log in. */
+function requireLogins(read: ReadConfig): ReadConfig {
+  const origin = 'KAFKA_CLIENT_USERS'
+  const { config } = read
+  const hasLogin = config?.listeners.some(({ securityProtocol }) => securityProtocol.startsWith('SASL_'))
+  if (!process.env[origin] || !config?.broker || hasLogin) return read
+  const key = 'listener.security.protocol.map'
+  const message = `no listener requires a login; use SASL_SSL or SASL_PLAINTEXT in ${key}, or remove the variable`
+  return { ...read, config: null, problems: [{ line: 0, key, origin, message }] }
+}
+
+/** The error for invalid settings. It lists all problems with their origins, and the ignored variables, which may be the cause. */
+export function invalidSettings(
+  { problems, ignoredVariables = [] }: Pick<ReadConfig, 'problems'> & Partial<Pick<NodeSettings, 'ignoredVariables'>>,
+  config: string | undefined,
+): MillraceError {
   const messages = problems.map(({ origin, message }) => `${origin ?? config ?? 'settings'}: ${message}`)
-  return new MillraceError('CONFIG_INVALID', messages.join('\n'), {
-    fix: `Correct ${problems.length === 1 ? 'it' : `these ${problems.length} settings`} and start again.`,
-  })
+  return new MillraceError(
+    'CONFIG_INVALID',
+    [...messages, ...ignoredVariables.map((text) => `Ignored ${text}`)].join('\n'),
+    {
+      fix: `Correct ${problems.length === 1 ? 'it' : `these ${problems.length} settings`} and start again.`,
+    },
+  )
 }
 
 function inFile(path: string): { readonly settings: readonly Property[]; readonly warning: string | null } {

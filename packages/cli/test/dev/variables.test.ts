@@ -26,7 +26,7 @@ describe('the variables of millrace dev', () => {
     ['KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR', '3', '--nodes 3'],
     ['KAFKA_ZOOKEEPER_CONNECT', 'zookeeper:2181', 'no effect'],
     ['KAFKA_NUM_PARTITIONS', 'many', 'an integer'],
-    ['KAFKA_CFG_NUM_PARTITIONS', '6', 'did you mean KAFKA_NUM_PARTITIONS'],
+    ['KAFKA_CFG_NUM_PARTITION', '6', 'did you mean KAFKA_NUM_PARTITIONS'],
     ['MILLRACE_NUM_PARTITION', '6', 'num.partitions'],
   ])('name %s=%s as ignored, and say why', (name, value, reason) => {
     const { honoured, ignored } = devVariables({ [name]: value, KAFKA_LOG_RETENTION_MS: '1000' }, ONE_NODE)

@@ -22,45 +22,65 @@ export interface EnvironmentSettings {
   readonly ignored: readonly string[]
 }
 
+/** Bitnami's image has this prefix for the settings of the broker. */
+const BITNAMI = 'KAFKA_CFG_'
+/** Bitnami's names for `ssl.client.auth`, with an optional listener. */
+const CLIENT_AUTH = /^KAFKA_TLS_(?:(.+)_)?CLIENT_AUTH$/
+const ACCESS_CONTROL = /^(?:authorizer\.|allow\.everyone\.|listener\.security\.)/
+
 /**
- * Reads the settings in variables such as `MILLRACE_LOG_RETENTION_MS` and, as in Apache Kafka's images, `KAFKA_LOG_RETENTION_MS`. After the
- * prefix, `___` stands for a dash, `__` for an underscore and `_` for a dot. If both prefixes are used for a setting, `MILLRACE_` wins. An
- * unknown `MILLRACE_` variable is returned as an unknown setting, which stops the start. Other programs use the prefix `KAFKA_` too, so unknown
- * variables with it are only reported, unless they resemble a TLS or SASL setting.
+ * Reads the settings in variables such as `MILLRACE_LOG_RETENTION_MS`. The prefixes are `MILLRACE_`, `KAFKA_` and
+ * `KAFKA_CFG_`, in order of precedence. After the prefix, `___` stands for a dash, `__` for an underscore and `_` for a
+ * dot. An unknown `MILLRACE_` variable is returned as an unknown setting, which stops the start. Other programs use the
+ * prefix `KAFKA_` too, so unknown variables with it are only reported, unless they resemble a security setting.
  */
 export function environmentSettings(variables: Readonly<Record<string, string | undefined>>): EnvironmentSettings {
   const settings: Property[] = []
   const ignored: string[] = []
   if (variables['CLUSTER_ID'] !== undefined)
     ignored.push('CLUSTER_ID: a new cluster generates its own id, and nodes store it in their log directories')
-  // Sorted, because the last setting of a key wins: KAFKA_ before MILLRACE_.
-  for (const name of Object.keys(variables).sort()) {
+  if (variables['KAFKA_OPTS']?.includes('java.security.auth.login.config'))
+    ignored.push('KAFKA_OPTS: JAAS files are not read; put their users in listener.name.NAME.plain.sasl.jaas.config')
+  // The last setting of a key wins.
+  for (const name of Object.keys(variables)
+    .sort()
+    .sort((a, b) => precedence(a) - precedence(b))) {
     const key = variableToSetting(name)
     if (key === null) continue
-    if (isKnownKey(key) || name.startsWith('MILLRACE_') || isMisspelledSecurity(key))
+    if (isKnownKey(key) || name.startsWith('MILLRACE_') || isMisspelledSecurity(name, key))
       settings.push({ key, value: variableValue(variables[name] ?? ''), line: settings.length + 1, origin: name })
     else ignored.push(`${name}: ${adviceFor(key)}`)
   }
   return { settings, ignored }
 }
 
+function precedence(variable: string): number {
+  if (variable.startsWith(BITNAMI) || CLIENT_AUTH.test(variable)) return 0
+  return variable.startsWith('KAFKA_') ? 1 : 2
+}
+
 /** What to do about a variable of Kafka that stands for no setting. */
 function adviceFor(key: string): string {
-  // The images of Bitnami have KAFKA_CFG_ before the name.
-  const plain = key.replace(/^cfg\./, '')
-  const nearest = isKnownKey(plain) ? plain : nearestBrokerKey(plain)
+  if (/^client\.(?:users|passwords)$/.test(key))
+    return 'define users with millrace user, or in listener.name.NAME.plain.sasl.jaas.config'
+  const nearest = nearestBrokerKey(key)
   return nearest === null ? 'no setting' : `did you mean ${settingToVariable(nearest, 'KAFKA')}?`
 }
 
 /** Applications in the container may set KAFKA_SSL_PASSWORD or KAFKA_SASL_MECHANISMS, so only near misses of effective settings match. */
-function isMisspelledSecurity(key: string): boolean {
+function isMisspelledSecurity(variable: string, key: string): boolean {
+  const protects = (name: string): boolean => isMeantForSecurity(name) || ACCESS_CONTROL.test(name)
+  // No application uses Bitnami's prefix.
+  if (variable.startsWith(BITNAMI) && protects(key)) return true
   const nearest = nearestBrokerKey(key, [], 2) ?? ''
-  return isMeantForSecurity(nearest) && BROKER_KEYS.get(withoutListener(nearest))?.effect === 'yes'
+  return protects(nearest) && BROKER_KEYS.get(withoutListener(nearest))?.effect === 'yes'
 }
 
 /** The setting that a variable stands for, which may be unknown; null if the variable has another purpose. */
 export function variableToSetting(variable: string): string | null {
-  const [, name] = /^(?:MILLRACE|KAFKA)_(.+)$/.exec(variable) ?? []
+  const [clientAuth, listener] = CLIENT_AUTH.exec(variable) ?? []
+  if (clientAuth !== undefined) return `${listener ? `listener.name.${listener.toLowerCase()}.` : ''}ssl.client.auth`
+  const [, name] = /^(?:MILLRACE|KAFKA_CFG|KAFKA)_(.+)$/.exec(variable) ?? []
   if (name === undefined) return null
   const key = name.toLowerCase().replaceAll(/_+/g, (run) => ({ 1: '.', 2: '_', 3: '-' })[run.length] ?? run)
   return !isKnownKey(key) && NO_SETTING.some((pattern) => pattern.test(variable)) ? null : key

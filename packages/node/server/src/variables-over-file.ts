@@ -5,6 +5,8 @@ import type { Property } from './properties.ts'
 
 type Settings = ReadonlyMap<string, Property>
 
+/** The values with which Compose files leave a setting open. */
+const NOT_SET: Readonly<Record<string, string>> = { 'advertised.listeners': '', 'broker.id': '-1' }
 const LOCAL: readonly string[] = ['localhost', '127.0.0.1', '::1']
 /** How far the port for other nodes moves if a listener for clients has it. */
 const FURTHER = 10_000
@@ -14,8 +16,7 @@ const FURTHER = 10_000
  * `advertised.listeners`. If a variable replaces one of them, what the file says in the others follows it as far as they would contradict each other.
  */
 export function withVariables(file: readonly Property[], all: readonly Property[]): readonly Property[] {
-  // Compose files leave it empty where nobody has chosen another port.
-  const variables = all.filter(({ key, value }) => key !== 'advertised.listeners' || value !== '')
+  const variables = all.filter(({ key, value }) => NOT_SET[key] !== value)
   const [own, given] = [byKey(file), byKey(variables)]
   const id = given.get('node.id') ?? given.get('broker.id')
   // Both keys have the id of the node, and must agree.

@@ -20,6 +20,20 @@ describe('settings in environment variables', () => {
     expect(read({ MILLRACE_NUM_PARTITIONS: '7', KAFKA_NUM_PARTITIONS: '3' })).toEqual({ 'num.partitions': '7' })
   })
 
+  it('are taken from Bitnami’s names unless another variable sets them', () => {
+    const variables = {
+      KAFKA_CFG_NODE_ID: '1',
+      KAFKA_CFG_BROKER_RACK: 'a',
+      KAFKA_BROKER_RACK: 'b',
+      KAFKA_TLS_APPS_CLIENT_AUTH: 'required',
+    }
+    expect(read(variables)).toEqual({
+      'node.id': '1',
+      'broker.rack': 'b',
+      'listener.name.apps.ssl.client.auth': 'required',
+    })
+  })
+
   it('do not include variables of other programs and of Kubernetes', () => {
     const others = {
       MILLRACE_BOOTSTRAP: 'a:1',
@@ -39,14 +53,14 @@ describe('settings in environment variables', () => {
   it('name the nearest known variable if one is unknown, and the reason for CLUSTER_ID', () => {
     const { settings, ignored } = environmentSettings({
       CLUSTER_ID: 'MkU3OEVBNTcwNTJENDM2Qk',
-      KAFKA_CFG_NODE_ID: '1',
+      KAFKA_CFG_NODE_IDD: '1',
       KAFKA_LOG_RETENTON_MS: '1',
       KAFKA_COLOUR: 'red',
       MILLRACE_LOG_RETENTON_MS: '1',
     })
     expect(ignored).toEqual([
       expect.stringMatching(/^CLUSTER_ID: a new cluster generates its own id/),
-      'KAFKA_CFG_NODE_ID: did you mean KAFKA_NODE_ID?',
+      'KAFKA_CFG_NODE_IDD: did you mean KAFKA_NODE_ID?',
       'KAFKA_COLOUR: no setting',
       'KAFKA_LOG_RETENTON_MS: did you mean KAFKA_LOG_RETENTION_MS?',
     ])
