@@ -7,8 +7,9 @@ import { ACL_RESOURCE_KEYS, aclName, hasPrefix, toUser } from '../file/names.ts'
 import { locationText } from '../file/problems.ts'
 import type { Operation, Phase, Resource } from '../resource.ts'
 import { sortByName } from './configs.ts'
-import { type AuthorizerSettings, findLockouts, readAuthorizerSettings } from './lockout.ts'
+import { type AuthorizerSettings, findLockouts, findOpenings, readAuthorizerSettings } from './lockout.ts'
 import { checkAlterCluster } from './preconditions.ts'
+import { aclWarnings } from './unmatched.ts'
 
 interface State {
   readonly existing: ReadonlyMap<string, Acl>
@@ -23,7 +24,14 @@ export const acls: Resource<State> = {
   plan({ existing, authorizer }, { file, principal, problems, add, found, warn }) {
     const created = [...file.acls.declared].filter(([name]) => !existing.has(name))
     const deleted = [...file.acls.deleted].filter(([name]) => existing.has(name))
-    const lockouts = findLockouts({ existing, created: created.map(([, { acl }]) => acl), file, principal, authorizer })
+    const changes = { existing, created: created.map(([, { acl }]) => acl), file, principal, authorizer }
+    const lockouts = findLockouts(changes)
+    for (const [name, { acl, at }] of file.acls.declared)
+      for (const text of aclWarnings(acl)) warn(`${locationText(at)}: "${name}" ${text}`)
+    for (const { acl, at } of findOpenings(changes))
+      warn(
+        `${locationText(at)}: Deleting "${aclName(acl)}" leaves no ACL there, so allow.everyone.if.no.acl.found=true gives every user full access. To prevent that, keep or add an ACL.`,
+      )
     const addStep = (
       [name, { acl, at }]: readonly [string, AclSpec],
       action: 'create' | 'delete',
@@ -45,11 +53,6 @@ export const acls: Resource<State> = {
       // Only new ACLs are checked, so that a file can keep or delete those that exist.
       const problem = creationProblem(acl)
       if (problem !== null) problems.add(at, problem)
-      else if (acl.host.includes('/'))
-        warn(`${locationText(at)}: "${entry[0]}" matches no client on brokers without CIDR ranges, such as Millrace.`)
-      // Not an error, because clusters accept such ACLs, and their export must be valid.
-      if (matchesNoTopic(acl))
-        warn(`${locationText(at)}: "${entry[0]}" matches no topic. Write one name, or a prefix with a final *.`)
       addStep(
         entry,
         'create',
@@ -88,11 +91,6 @@ function creationProblem({ resourceType, patternType, host }: Acl): string | nul
   const family = isIP(address)
   if (host === '*' || (family !== 0 && Number(bits) <= (family === 4 ? 32 : 128))) return null
   return `The host "${host}" matches no client. Write an IP address, or "*" for all.`
-}
-
-function matchesNoTopic({ resourceType, resourceName, patternType }: Acl): boolean {
-  const isWildcard = resourceName === '*' && patternType === 'literal'
-  return resourceType === 'topic' && !isWildcard && /[^\w.-]/.test(resourceName)
 }
 
 function owners({ principal, resourceType, resourceName }: Acl): readonly string[] {

@@ -73,15 +73,16 @@ function compare(stored: string | undefined, value: string | Secret | null): 'sa
   const wanted = isSecret(value) ? value.read() : value
   if (wanted === null) return 'unknown'
   if (wanted === stored) return 'same'
-  const visible = stored.split(HIDDEN)
-  const matches =
-    visible.length > 1 &&
-    wanted.startsWith(visible[0] ?? '') &&
-    wanted.endsWith(visible.at(-1) ?? '') &&
-    visible.every((part) => wanted.includes(part))
   // A worker would show a reference to one of its config providers.
   const isReference = stored === HIDDEN ? /^\$\{[^}]*\}$/.test(wanted) : !isSecret(value)
-  return matches && !isReference ? 'unknown' : 'different'
+  return hiddenPattern(stored).test(wanted) && !isReference ? 'unknown' : 'different'
+}
+
+/** Matches the values that a worker may show as `shown`. A hidden parameter of a URL ends before the next one. */
+function hiddenPattern(shown: string): RegExp {
+  const parts = shown.split(HIDDEN).map((part) => part.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&'))
+  const pattern = parts.reduce((before, part) => `${before}${before.endsWith('=') ? '[^&;,\\s]+' : '[^]*'}${part}`)
+  return new RegExp(`^${pattern}$`)
 }
 
 function planConnector(

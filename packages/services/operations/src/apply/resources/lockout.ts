@@ -1,7 +1,7 @@
 // Finds the changes of ACLs after which the user that applies a file could not apply it again. Where the principal, its address or the authorizer's
 // settings are unknown, it assumes the worst.
 import { type Acl, type Admin, isAuthorizationError } from '@millrace/client'
-import type { ClusterFile } from '../file/cluster-file.ts'
+import type { AclSpec, ClusterFile } from '../file/cluster-file.ts'
 import { aclName, CLUSTER_RESOURCE, hasPrefix } from '../file/names.ts'
 
 export interface AuthorizerSettings {
@@ -80,6 +80,18 @@ export function findLockouts({
     }
   }
   return lockouts
+}
+
+/** Finds the opposite of a lockout: the deletions that leave a resource without ACLs, and so open it to all users. */
+export function findOpenings({ existing, created, file, authorizer }: AclChanges): readonly AclSpec[] {
+  const { deleted } = file.acls
+  if (!authorizer.mayAllowEveryone || deleted.size === 0) return []
+  const findRemaining = indexByResource([...existing.values(), ...created].filter((acl) => !deleted.has(aclName(acl))))
+  return [...deleted.values()].filter(({ acl }) => {
+    const name = acl.patternType === 'prefixed' ? `${acl.resourceName}*` : acl.resourceName
+    const isGone = acl.resourceType === 'topic' && file.topics.deleted.has(name)
+    return existing.has(aclName(acl)) && !isGone && findRemaining(['all', acl.resourceType, name]).length === 0
+  })
 }
 
 function* requiredPermissions({ topics, groups, schemas, owns }: ClusterFile): Generator<Permission> {

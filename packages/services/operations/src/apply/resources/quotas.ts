@@ -1,9 +1,11 @@
 import type { Admin, ClientQuotas, QuotaChange, QuotaEntity } from '@millrace/client'
 import { LONG_TIMEOUT } from '../../cluster-view.ts'
 import { hasPrefix, quotaName } from '../file/names.ts'
+import { locationText } from '../file/problems.ts'
 import { QUOTA_KEYS } from '../file/values.ts'
 import type { Operation, Resource } from '../resource.ts'
 import { diffSettings, sortByName } from './configs.ts'
+import { quotaWarnings } from './unmatched.ts'
 
 type State = ReadonlyMap<string, ClientQuotas>
 
@@ -12,8 +14,9 @@ export const quotas: Resource<State> = {
 
   read: ({ admin }) => readQuotas(admin),
 
-  plan(existing, { file, add, found, foundFields, problems }) {
+  plan(existing, { file, add, found, foundFields, problems, warn }) {
     for (const [name, { at, entity, limits }] of file.quotas.declared) {
+      for (const text of quotaWarnings(entity)) warn(`${locationText(at)}: The quota of ${name} ${text}`)
       const current = new Map(
         Object.entries(existing.get(name)?.quotas ?? {}).map(([key, value]) => [key, String(value)]),
       )

@@ -4,6 +4,7 @@ import type { ReferenceSpec, SubjectSpec, VersionSpec } from '../file/cluster-fi
 import { hasPrefix } from '../file/names.ts'
 import { FileProblem } from '../file/problems.ts'
 import type { Operation, Planning, Resource } from '../resource.ts'
+import { schemaChanges } from './schema-changes.ts'
 import { qualify, readEach, SchemaComparer, SubjectReader, type Version } from './schema-history.ts'
 
 /** Serializers register these for the internal topics of streams applications. */
@@ -227,6 +228,7 @@ class VersionPlanner {
           from: latest === undefined ? null : `version ${latest.version}`,
           to: `a new ${type} version${problem === null ? '' : ', which is incompatible'}`,
         },
+        ...schemaChanges(history.at(-1) ?? wanted, wanted),
       ],
       operation: REGISTER,
       item: { version: wanted, suspendedLevel: problem === null ? null : level },

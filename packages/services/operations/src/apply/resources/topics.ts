@@ -16,7 +16,7 @@ import {
   type NewTopic,
   type TopicMetadata,
 } from '@millrace/client'
-import { DELETE_PROTECTION, parseBoolean, TOPIC_KEYS } from '@millrace/settings'
+import { DELETE_PROTECTION, parseBoolean, DROPPED_TOPIC_KEYS, TOPIC_KEYS } from '@millrace/settings'
 import { type ClusterView, LONG_TIMEOUT } from '../../cluster-view.ts'
 import type { ClusterFile, TopicSpec } from '../file/cluster-file.ts'
 import { hasPrefix, isSystemTopic } from '../file/names.ts'
@@ -214,10 +214,17 @@ function planSettings(
   topic: TopicMetadata,
   { at, configs }: TopicSpec,
   all: ConfigsByName,
-  { add, problems }: Planning,
+  { add, problems, warn }: Planning,
 ): void {
   const entries = all.get(topic.name) ?? []
-  const fields = diffSettings(TOPIC_KEYS, overrides(entries), configs, problems)
+  // Kafka 3 stores and describes these settings. Millrace accepts them, but never reports them.
+  const { fields = [], dropped = [] } = Object.groupBy(
+    diffSettings(TOPIC_KEYS, overrides(entries), configs, problems),
+    ({ name }) =>
+      DROPPED_TOPIC_KEYS.has(name) && !entries.some((entry) => entry.name === name) ? 'dropped' : 'fields',
+  )
+  for (const { name } of dropped)
+    warn(`The cluster ignores ${name}, which Kafka 4 has removed. Remove it from the file.`)
   if (fields.length === 0) return
   add({
     ...identify(topic),
