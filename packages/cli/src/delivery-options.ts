@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { parseDuration } from '@millrace/base'
 import { UsageError } from './failure.ts'
-import { parseTimeArgument } from './times.ts'
+import { parseTimeArgument, TIME_FORMS } from './times.ts'
 
 /** The options with which `produce` schedules its records. */
 export interface DeliveryOptions {
@@ -34,5 +34,5 @@ function parseDue({ deliverAfter: after, deliverAt: at }: DeliveryOptions): Deli
   if (at === undefined) return null
   const deliverAt = parseTimeArgument(at)
   if (deliverAt >= 0) return { deliverAt }
-  throw new UsageError(`--deliver-at: "${at}" is not a time.`, 'Use one such as 2026-01-31T12:00:00Z.')
+  throw new UsageError(`--deliver-at: "${at}" is not a time.`, `Use ${TIME_FORMS}.`)
 }

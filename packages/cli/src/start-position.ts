@@ -1,6 +1,6 @@
 import type { StartPosition } from '@millrace/client'
 import { UsageError } from './failure.ts'
-import { parseTimeArgument } from './times.ts'
+import { parseTimeArgument, TIME_FORMS } from './times.ts'
 
 /** Parses a position in a topic: earliest, latest, offset:N or a time. Throws `UsageError` with the name of the option. */
 export function startPosition(option: string, text: string): StartPosition {
@@ -11,7 +11,7 @@ export function startPosition(option: string, text: string): StartPosition {
   if (!Number.isSafeInteger(timestamp))
     throw new UsageError(
       `${option}: "${text}" is not a valid position`,
-      'Use earliest, latest, offset:N, epoch milliseconds, or a time such as 2026-01-31T12:00:00Z.',
+      `Use earliest, latest, offset:N, ${TIME_FORMS}.`,
     )
   return { timestamp }
 }

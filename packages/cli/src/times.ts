@@ -1,22 +1,25 @@
-import { durationText, localText, parseDateTime } from '@millrace/base'
+import { durationText, isTime, localText, parseDateTime, parseDuration, parseTimeInput } from '@millrace/base'
 import { note } from './output.ts'
 
-/** An epoch timestamp above this cannot be seconds mistaken for milliseconds. */
-const FIRST_LIKELY_MS = Date.UTC(1973, 0)
+/** The spellings of a time, for the fix of an error. */
+export const TIME_FORMS = 'a time such as 2026-01-31T12:00:00Z, epoch milliseconds, or @ and epoch seconds'
 
-/** The time as `parseDateTime` reads it in the zone of this machine, or milliseconds since 1970. Tells the user which moment it is if the text does not say so plainly. */
+const ISO_WITH_ZONE = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:\d\d)$/
+
+/**
+ * Parses a time, by default in the zone of this machine, or a distance such as `2 h ago`. Prints the result unless the
+ * text already has that form. Returns NaN for any other text.
+ */
 export function parseTimeArgument(text: string): number {
-  const isNumber = /^\d+$/.test(text)
-  const time = isNumber ? Number(text) : parseDateTime(text, 'local')
-  const isPlain = isNumber
-    ? time >= FIRST_LIKELY_MS || time === 0
-    : /(Z|UTC|[+-]\d{2}:?\d{2})$/.test(text.trim().slice('2026-01-31'.length))
-  if (!isPlain && Number.isSafeInteger(time) && time < LAST_MS)
-    note(`${text}${isNumber ? ' milliseconds since 1970' : ''} is ${localText(time)}.`)
+  const time = /\sago\s*$/i.test(text) ? Math.max(0, parseTimeInput(text, Date.now())) : parseDateTime(text, 'local')
+  if (isTime(time) && !ISO_WITH_ZONE.test(text)) note(`${text} is ${localText(time)}.`)
   return time
 }
 
-const LAST_MS = 8.64e15
+/** Parses the time of an option such as --since, where a duration can only mean that long ago. */
+export function parsePastTime(text: string): number {
+  return parseTimeArgument(Number.isNaN(parseDuration(text)) ? text : `${text} ago`)
+}
 
 /** A duration in a table; a dash if it is unknown. */
 export function secondsCell(seconds: number | null): string {

@@ -1,18 +1,10 @@
-import {
-  CHANGES_TOPIC,
-  pluralize,
-  parseDuration,
-  ErrorCode,
-  localText,
-  MillraceError,
-  nearestName,
-  parseDateTime,
-} from '@millrace/base'
+import { CHANGES_TOPIC, pluralize, ErrorCode, localText, MillraceError, nearestName } from '@millrace/base'
 import { KafkaError, type StartPosition } from '@millrace/client'
 import { type Change, type ChangeRecord, readChangeRecords } from '@millrace/operations'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { note, printError, printJson, printTable, displayName } from '../output.ts'
+import { parsePastTime } from '../times.ts'
 import { requireTopic } from '../boundary-offsets.ts'
 
 interface ChangesOptions extends ClusterOptions {
@@ -62,8 +54,7 @@ function noTopic(cause: KafkaError): MillraceError {
 
 function parseSince(since: string | undefined): StartPosition {
   if (since === undefined) return 'earliest'
-  const duration = parseDuration(since)
-  const timestamp = Number.isNaN(duration) ? parseDateTime(since, 'local') : Date.now() - duration
+  const timestamp = parsePastTime(since)
   if (Number.isSafeInteger(timestamp)) return { timestamp: Math.max(0, timestamp) }
   throw new UsageError(
     `--since: "${since}" is neither a duration nor a time`,

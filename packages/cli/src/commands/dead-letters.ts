@@ -1,4 +1,4 @@
-import { commandText, pluralize, parseDuration, MillraceError } from '@millrace/base'
+import { commandText, pluralize, MillraceError } from '@millrace/base'
 import type {
   Client,
   DeadLetter,
@@ -16,7 +16,7 @@ import { contentRows, type Decoded, detailLines, openDecoder, timeText } from '.
 import { jsonLine } from '../record-text.ts'
 import type { DecodeOptions } from '../schemas/consumed-records.ts'
 import { onShutdownSignal } from '../signals.ts'
-import { parseTimeArgument } from '../times.ts'
+import { parsePastTime } from '../times.ts'
 
 interface FilterOptions extends ClusterOptions, Omit<DeadLetterFilter, 'since' | 'until'> {
   readonly since?: string
@@ -218,8 +218,7 @@ function buildFilter({ cause, origin, at, except, since, until }: FilterOptions)
 
 function parseTimeOption(option: string, text: string | undefined): number | undefined {
   if (text === undefined) return undefined
-  const agoMs = /^\d+$/.test(text) ? Number.NaN : parseDuration(text)
-  const time = Number.isNaN(agoMs) ? parseTimeArgument(text) : Date.now() - agoMs
+  const time = parsePastTime(text)
   if (Number.isNaN(time))
     throw new UsageError(
       `${option}: "${text}" is not a time`,

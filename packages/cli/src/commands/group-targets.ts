@@ -1,7 +1,7 @@
 import { parseDuration } from '@millrace/base'
 import type { NewOffset } from '@millrace/client'
 import { UsageError } from '../failure.ts'
-import { parseTimeArgument } from '../times.ts'
+import { parseTimeArgument, TIME_FORMS } from '../times.ts'
 import { readOffsets } from './offsets-file.ts'
 
 /** The new position of a group: a position that every partition has, a time, or an offset for each partition. */
@@ -64,11 +64,11 @@ function timeAgo(text: string, nowMs: number): number {
 }
 
 function timeAt(text: string): number {
-  const timestamp = /^\d+$/.test(text) ? Number.NaN : parseTimeArgument(text)
+  const timestamp = parseTimeArgument(text)
   if (!(timestamp >= 0))
     throw new UsageError(
       `--to-datetime: "${text}" is not a valid time after 1970`,
-      'Use a form such as 2026-01-31T12:00:00Z or 2026-01-31T12:00:00+02:00. A time without a zone is local time.',
+      `Use ${TIME_FORMS}. A time without a zone is local time.`,
     )
   return timestamp
 }

@@ -1,6 +1,5 @@
 import {
   pluralize,
-  parseDuration,
   durationText,
   IoError,
   MillraceError,
@@ -85,9 +84,8 @@ function checkUsage(url: string | undefined, { data, nodes, port, maxReplication
 /** The option `at` of the admin API for the text of --at. */
 export function pointTime({ at: text }: { readonly at?: string }): { readonly at?: number } {
   if (text === undefined) return {}
-  const distance = /^(.*\S)\s+ago$/i.exec(text.trim())?.[1]
-  const at = distance === undefined ? parseTimeArgument(text) : Date.now() - parseDuration(distance)
-  if (at >= 0 && isoTime(at) !== null) return { at }
+  const at = parseTimeArgument(text)
+  if (at >= 0) return { at }
   throw new UsageError(
     `--at: "${text}" is not a time.`,
     'Write it like 2026-01-31T12:00:00Z, "2026-01-31 12:00" or "2 h ago".',

@@ -1,5 +1,3 @@
-import { parseDuration } from './durations.ts'
-
 const DAY = 86_400_000
 
 /** The time of a day in UTC: `14:32:10`. */
@@ -51,37 +49,12 @@ export function localText(time: number): string {
   return `${new Date(time + minutes * 60_000).toISOString().replace(/(\.000)?Z$/, '')}${zone}`
 }
 
-const TIME = /^(\d{4}-\d{2}-\d{2})(?:[T ](\d{2}:\d{2}(?::\d{2}(?:\.\d+)?)?))?\s*(Z|[+-]\d{2}:?\d{2}|UTC)?$/
-
-/**
- * Parses a date, or a date and time such as `2026-01-31 12:00` or `2026-01-31T12:00:00Z`, into milliseconds since 1970. `defaultZone` applies if the
- * text has no zone. Returns NaN for any other text, and for days that do not exist.
- */
-export function parseDateTime(text: string, defaultZone: 'UTC' | 'local' = 'UTC'): number {
-  // `Date.parse` alone accepts almost any text, takes 30 February for 2 March, and a date without a time for one in UTC.
-  const [, date = '', time = '00:00', zone = defaultZone] = TIME.exec(text.trim()) ?? []
-  if (new Date(`${date}T00:00Z`).getUTCDate() !== Number(date.slice(8))) return Number.NaN
-  return Date.parse(`${date}T${time}${zone === 'UTC' ? 'Z' : zone === 'local' ? '' : zone}`)
-}
-
-const MAX_CHARACTERS = 100
-const TIME_OF_DAY = /^\s*\d{1,2}:\d{2}(?::\d{2}(?:\.\d+)?)?\s*$/
-
-/** Reads a time as people type it: like `parseDateTime`, a time of today such as `14:00`, or a distance such as `2 h ago`. NaN for any other text. */
-export function parseTimeInput(text: string, nowMs: number): number {
-  // Real input is never longer, and matching a relative time in a long string is slow.
-  if (text.length > MAX_CHARACTERS) return Number.NaN
-  const distance = parseDuration(text.replace(/\s+ago\s*$/i, ''))
-  if (!Number.isNaN(distance)) return isTime(nowMs - distance) ? nowMs - distance : Number.NaN
-  if (!TIME_OF_DAY.test(text)) return parseDateTime(text)
-  return parseDateTime(`${dateText(nowMs)} ${text.trim().replace(/^(\d):/, '0$1:')}`)
-}
-
 /** A timestamp in ISO 8601; null if it is outside the range of dates, which a record timestamp can be. */
 export function isoTime(ms: number): string | null {
   return ms >= 0 && isTime(ms) ? new Date(ms).toISOString() : null
 }
 
-function isTime(ms: number): boolean {
+/** Whether a `Date` can hold this timestamp. */
+export function isTime(ms: number): boolean {
   return !Number.isNaN(new Date(ms).getTime())
 }
