@@ -8,11 +8,12 @@ import { expect, inject, it } from 'vitest'
 import { withLongNumbersMarked } from '../src/comparing/marked-json.ts'
 import { addFunctions } from '../src/engine/functions.ts'
 import { rewriteStatement } from '../src/engine/rewriting/statement.ts'
+import { VERIFIED } from '../src/engine/rewriting/verified.ts'
 import { RecordDecoder, runQuery } from '../src/index.ts'
 import { QueryGenerator } from './query-generator.ts'
 
 const SEED = process.env['MILLRACE_SEED'] ?? '1'
-const QUERIES_PER_TABLE = 300
+const QUERIES_PER_TABLE = 600
 const NUMERIC_OID = 1700
 const DATA_ERROR = /is not a number|division by zero|out of range/
 
@@ -60,6 +61,7 @@ it.skipIf(!HAS_SERVERS)('a query gives the rows that PostgreSQL gives, and fails
   const db = stack.use(new DatabaseSync(':memory:'))
   addFunctions(db, () => {})
 
+  const compared = new Set<string>()
   for (let round = 0; round < 5 * inject('depth'); round++) {
     const generator = new QueryGenerator(new SeededRandom(`queries ${SEED} ${round}`))
     const table = `t${round}`
@@ -88,8 +90,15 @@ it.skipIf(!HAS_SERVERS)('a query gives the rows that PostgreSQL gives, and fails
       // SQL leaves open which operands of `and` and `or` are evaluated.
       if ([actual, expected].includes('error') && / (?:and|or) /.test(query.ours)) continue
       expect(actual, `seed ${SEED}: ${query.ours}\n${values.join('\n')}\n`).toEqual(expected)
-      if (actual !== 'error') withRows++
+      if (actual === 'error') continue
+      withRows++
+      for (const name of rewriteStatement(query.ours, new Set()).constructs) compared.add(name)
     }
     expect(withRows).toBeGreaterThan(QUERIES_PER_TABLE / 2)
   }
+  expect(compared).toEqual(VERIFIED)
+  const { notes } = await runQuery(cluster.client, 'select upper(key), length(key) from t0', {
+    decode: new RecordDecoder(),
+  })
+  expect(notes).toEqual([{ kind: 'unverified', message: expect.stringContaining('apply to upper.') }])
 })

@@ -16,6 +16,11 @@ function typed(ours: string, type: string): Sql {
   return { ours, postgres: `(${ours})::${type}` }
 }
 
+/** The elements of the list in table `a`, as table `e`. PostgreSQL has another function for it, which rejects `null`. */
+function elements(list: string): Sql {
+  return { ours: `json_each(${list}) e`, postgres: "json_array_elements_text((a.value->>'list')::json) e" }
+}
+
 /** The JSON that each field can have. Doubles hold these decimals and their products exactly. */
 const FIELDS = {
   int: ['0', '1', '-3', '7', '12', '"5"', '"007"'],
@@ -57,6 +62,100 @@ export class QueryGenerator {
       () => sql`select "offset" from ${table} where ${this.condition(2)} order by 1`,
       () =>
         sql`select ${this.field('text', 'text collate "C"')}, count(*), sum(${this.decimal()}), max(0 + ${this.integer(1)}) from ${table} group by 1 order by 1 nulls first`,
+      () => sql`select ${this.call()} from ${table} order by "offset"`,
+      () => sql`select ${this.window()} from ${table} order by "offset"`,
+      () => sql`select ${this.subquery(table)} from ${table} a order by "offset"`,
+      () => this.join(table),
+      () => sql`select ${this.renamedCall()} from ${table} order by "offset"`,
+    )
+  }
+
+  private call(): Sql {
+    const [int, text] = [this.field('int', 'bigint'), this.field(this.pick(Object.keys(FIELDS)), 'text')]
+    const decimal = sql`cast(${this.pick([int, this.decimal()])} as ${this.pick(['numeric', 'decimal(9, 1)', 'numeric(9)'])})`
+    return this.oneOf(
+      () => sql`${this.pick(['', '-', 'abs', 'floor', 'ceil', 'round'])}(${decimal} * 2) / 4`,
+      () => sql`coalesce(${decimal}, 1) / 8`,
+      () =>
+        sql`round(${this.pick([this.decimal(), sql`${int} * 5`, '1.005', '-2.675'])}, ${this.pick(['-1', '0', '1', '2'])})`,
+      () => sql`cast(${int} as ${this.pick(['int', 'integer', 'bigint', 'real'])}) / 2`,
+      () => sql`cast(${text} as ${this.pick(['text', 'varchar'])})`,
+      () => sql`cast(value->>'flag' as boolean)`,
+      () => sql`trim(replace(${text}, ${this.pick(["'a'", "'1'", "''"])}, ' '))`,
+      () => sql`${text} ${this.pick(['', 'not'])} ${{ ours: 'like', postgres: 'ilike' }} ${this.pattern()}`,
+    )
+  }
+
+  /** The functions that PostgreSQL has under other names. */
+  private renamedCall(): Sql {
+    const seconds = sql`1769860800 + 1000003 * ${this.field('int', 'bigint')}`
+    const shift = this.pick(['-1 day', '+90 minutes', '-36 hours'])
+    const time = `${seconds.ours}, 'unixepoch', '${shift}'`
+    const instant = `to_timestamp(${seconds.postgres}) at time zone 'UTC' + interval '${shift}'`
+    const [ours, postgres] = this.pick<readonly [string, string]>([
+      [`datetime(${time})`, `(${instant})::text`],
+      [`date(${time})`, `(${instant})::date::text`],
+      [`strftime('%Y-%m-%d %H:%M', ${time})`, `to_char(${instant}, 'YYYY-MM-DD HH24:MI')`],
+      [`unixepoch(datetime(${time}))`, `extract(epoch from ${instant})`],
+      ["json_extract(value, '$.object.n')", "value #>> '{object,n}'"],
+      ["json_object('a', value->'list')", "replace(json_build_object('a', value->'list')::text, ' : ', ':')"],
+      ["iif(value->>'flag', 1, 2)", "case when (value->>'flag')::boolean then 1 else 2 end"],
+      [
+        `group_concat(value->>'decimal') over (order by "offset")`,
+        `string_agg(value->>'decimal', ',') over (order by "offset")`,
+      ],
+    ])
+    return { ours, postgres }
+  }
+
+  private pattern(): string {
+    const parts = Array.from({ length: this.random.below(4) }, () =>
+      this.pick(['%', '%', '_', 'A', '1', '.', '!%', '😀']),
+    )
+    return `'${parts.join('')}' escape '!'`
+  }
+
+  private window(): Sql {
+    const number = sql`0 + ${this.field('int', 'bigint')}`
+    const partition = this.pick(['', sql`partition by ${this.field('text', 'text')}`])
+    const direction = `${this.pick(['asc', 'desc'])} nulls ${this.pick(['first', 'last'])}`
+    const order = sql`${partition} order by ${this.field('decimal', 'numeric')} ${direction}`
+    const start = this.pick(['unbounded preceding', '2 preceding', 'current row'])
+    const end = this.pick(['current row', '2 following', 'unbounded following'])
+    const frame = `between ${start} and ${end} ${this.pick(['', '', 'exclude current row', 'exclude ties'])}`
+    const aggregate = sql`${this.pick(['count', 'sum', 'min', 'max'])}(${number}) ${this.pick(['', 'filter (where "offset" > 2)'])}`
+    return this.oneOf(
+      () => sql`${aggregate} over (${order} ${this.pick(['range', 'groups'])} ${frame})`,
+      () => sql`round(avg(${number}) over (${order} range ${frame}), 3)`,
+      () =>
+        sql`${this.pick(['lag', 'lead', 'first_value', 'last_value'])}(${number}) over (${order}, "offset" rows ${frame})`,
+      () => sql`${this.pick(['rank', 'dense_rank'])}() over (${order})`,
+      () => sql`row_number() over (${order}, "offset")`,
+    )
+  }
+
+  /** The outer table has the name `a`. */
+  private subquery(table: string): Sql {
+    const [outer, inner] = [typed("a.value->>'int'", 'bigint'), sql`0 + ${this.field('int', 'bigint')}`]
+    const list = elements(this.pick(["value->'list'", "a.value->'list'", "value, '$.list'"]))
+    return this.oneOf(
+      () => sql`${outer} ${this.pick(['in', 'not in'])} (select ${inner} from ${table} where "offset" < a."offset")`,
+      () => sql`exists (select 1 from ${table} where ${inner} > ${outer})`,
+      () => sql`(select count(distinct ${inner}) from ${table} where ${inner} <= ${outer})`,
+      () => sql`(select ${this.pick(['count', 'sum', 'max'])}(${typed('value', 'bigint')}) from ${list})`,
+      () => sql`2 in (select ${typed('e.value', 'bigint')} from ${list} where e.value is not null)`,
+    )
+  }
+
+  private join(table: string): Sql {
+    const kind = this.pick(['inner', 'left', 'right', 'full'])
+    const other = sql`select "offset" as position, 0 + ${this.field('int', 'bigint')} as n from ${table} order by 1 limit 5`
+    const on = sql`on ${this.field('int', 'bigint')} = b.n order by 1 nulls first, 2 nulls first`
+    return this.oneOf(
+      () => sql`select "offset", position from ${table} ${kind} join (${other}) b ${on}`,
+      () => sql`with b as (${other}) select "offset", position from ${table} ${kind} join b ${on}`,
+      () =>
+        sql`select e.value, count(*) from ${table} a, ${elements("a.value->'list'")} group by 1 having count(e.value) > 0 order by 1`,
     )
   }
 

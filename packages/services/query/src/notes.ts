@@ -4,7 +4,14 @@ import type { OffsetRange } from './reading/ranges.ts'
 
 /** Something that a result omits or approximates. */
 export interface ResultNote {
-  readonly kind: Gap['kind'] | 'without-leader' | 'deleted' | 'open-transaction' | 'record-limit' | 'row-limit'
+  readonly kind:
+    | Gap['kind']
+    | 'without-leader'
+    | 'deleted'
+    | 'open-transaction'
+    | 'record-limit'
+    | 'row-limit'
+    | 'unverified'
   /** Complete, human-readable sentences. */
   readonly message: string
   readonly topic?: string

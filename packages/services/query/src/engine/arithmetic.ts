@@ -65,6 +65,23 @@ export function toInteger(value: SqlValue): bigint | null {
   throw new Error(`${String(value)} is out of range for a 64-bit integer. To approximate it, cast it to real.`)
 }
 
+/** Rounds the decimal digits half away from zero, so 1.005 becomes 1.01 although its double is slightly less. */
+export function roundDecimal(value: SqlValue, digits: SqlValue): SqlNumber | null {
+  const [number, places] = [toNumber(value), toInteger(digits)]
+  if (number === null || places === null) return null
+  if (typeof number === 'bigint' && places >= 0n) return number
+  const [mantissa, exponent] = Math.abs(Number(number)).toExponential().split('e')
+  const scaled = Number(`${mantissa}e${Number(exponent) + Number(places)}`)
+  return scaled < 2 ** 53 ? Math.sign(Number(number)) * Number(`${Math.round(scaled)}e${-places}`) || 0 : number
+}
+
+/** Keeps the fraction also for two integers. A quotient without one stays exact. */
+export function divideDecimals(left: SqlValue, right: SqlValue): SqlNumber | null {
+  const [a, b] = [toNumber(left), toNumber(right)]
+  const hasRemainder = typeof a === 'bigint' && typeof b === 'bigint' && b !== 0n && a % b !== 0n
+  return calculate(hasRemainder ? Number(a) : a, '/', b)
+}
+
 function isInt64(value: bigint): boolean {
   return BigInt.asIntN(64, value) === value
 }

@@ -10,7 +10,8 @@ import {
   sortKey,
 } from '../comparing/comparison.ts'
 import { stripMarks } from '../comparing/marked-json.ts'
-import { type ArithmeticOperator, calculate, toInteger, toNumber } from './arithmetic.ts'
+import { parseTime } from '../comparing/times.ts'
+import { type ArithmeticOperator, calculate, divideDecimals, roundDecimal, toInteger, toNumber } from './arithmetic.ts'
 import type { SqlValue } from './messages.ts'
 
 /** The functions through which a rewritten statement compares and calculates. */
@@ -35,6 +36,9 @@ export const FUNCTIONS = {
   integer: 'millrace_integer',
   calculate: 'millrace_calculate',
   divideFields: 'millrace_divide_fields',
+  divideDecimals: 'millrace_divide_decimals',
+  round: 'millrace_round',
+  frameKey: 'millrace_frame_key',
   ranked: 'millrace_ranked',
   unranked: 'millrace_unranked',
 } as const
@@ -95,6 +99,12 @@ function addOperators(add: AddFunction, onWarning: OnWarning): void {
         'division',
       )
     return calculate(a, '/', b)
+  })
+  add(FUNCTIONS.divideDecimals, divideDecimals)
+  add(FUNCTIONS.round, roundDecimal)
+  add(FUNCTIONS.frameKey, (value) => {
+    const ms = typeof value === 'string' ? parseTime(value) : Number.NaN
+    return Number.isNaN(ms) ? toNumber(value) : ms
   })
   add(FUNCTIONS.condition, toCondition)
   add(FUNCTIONS.fieldText, fieldText)

@@ -22,6 +22,7 @@ import {
 } from './messages.ts'
 import { quoteIdentifier, rewriteStatement } from './rewriting/statement.ts'
 import { RefusedExpression } from './rewriting/terms.ts'
+import { VERIFIED } from './rewriting/verified.ts'
 import { Spellings } from './spellings.ts'
 
 const { DatabaseSync: Database } = process.getBuiltinModule('node:sqlite')
@@ -188,6 +189,12 @@ class Program {
         this.inexact(
           `"by ${key}" compares times, and numbers that are text, as text. Write select * from (…) around the query, and name the column.`,
         )
+      const unverified = [...found.constructs].filter((name) => !VERIFIED.has(name))
+      if (unverified.length > 0)
+        this.notes.push({
+          kind: 'unverified',
+          message: `SQLite's rules apply to ${unverified.join(', ')}. They can differ from PostgreSQL's.`,
+        })
       return found.sql
     } catch (error) {
       if (error instanceof RefusedExpression) throw error

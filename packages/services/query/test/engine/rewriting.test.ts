@@ -75,6 +75,11 @@ describe('a rewritten statement', () => {
       [4, 3, 3, 1],
     ],
     ['select n from times where (at, n) > (1769860800000, 1)', [2, 3]],
+    ['select count(*) over (order by time range 3600000 preceding) as n from topic order by offset', [2, 2, 1]],
+    ["select (select count(json_each.key) from json_each(value, '$.l')) as n from t", [2, 0, 0, 0]],
+    ["select n from t where 2 in (select value from json_each(value->'l'))", [1]],
+    ['select cast(3 as decimal(10, 2)) / 2 as n union all select cast(1.005 as numeric(5, 2))', [1.5, 1.01]],
+    ["select cast('9007199254740993' as numeric) / 1 || '' as n", ['9007199254740993']],
     ["select ('9.50', 1) = (9.5, 1) as n", [1]],
     [
       "select ('9.50', 'a', 7) in (select 9.5, 'a', '007') as n union all select ('9.50', 1) in (select '9.5', 1)",
@@ -133,6 +138,8 @@ describe('a rewritten statement', () => {
   })
 
   it.each([
+    ["(select 1 from times, json_each(value->'l'))", 'Name the table'],
+    ['count(*) over (order by other range 1 preceding)', 'not a number'],
     ["value->>'n' / 0", 'division by zero'],
     ["value->>'l' / 2", 'not a number'],
     ["sum(value->>'s')", 'not a number'],
@@ -188,6 +195,12 @@ describe('a rewritten statement', () => {
     ['select at, *, random() from times order by 1, n', []],
   ])('names the keys that it leaves to SQLite: %s', (sql, keys) => {
     expect(rewriteStatement(sql, new Set()).inexactKeys).toEqual(keys)
+  })
+
+  it('says that the division of a subquery’s decimal has dropped a remainder', () => {
+    warnings.length = 0
+    rows('select d / 2 from (select cast(3 as decimal) as d)')
+    expect(warnings).toEqual([expect.stringContaining('3 / 2 is 1')])
   })
 
   it('says that JSON has rounded a field', () => {

@@ -1,10 +1,11 @@
 import { type Operator, OPERATORS } from '../../comparing/comparison.ts'
 import { heldNumber } from '../../comparing/numbers.ts'
-import { isArithmetic } from '../arithmetic.ts'
+import { type ArithmeticOperator, isArithmetic } from '../arithmetic.ts'
 import { FUNCTIONS } from '../functions.ts'
 import type { ShownNames } from '../messages.ts'
 import type { FieldPath } from '../../record-view.ts'
 import { parsePath } from '../../search/field-path.ts'
+import { tokenize } from '../../tokens.ts'
 import type { Cursor } from './cursor.ts'
 import {
   asCondition,
@@ -15,7 +16,10 @@ import {
   selectorCallSql,
   comparisonSql,
   concatSql,
+  constructName,
+  givesDecimal,
   givesJson,
+  hasDecimal,
   inList,
   inQuery,
   isRandom,
@@ -34,6 +38,10 @@ const MAX_SPELLINGS = 64
 /** What an expression needs from the statement around it. */
 export interface StatementContext {
   readonly names: ShownNames
+  /** Collects the functions, casts and keywords of the statement, by their names in `VERIFIED`. */
+  readonly constructs: Set<string>
+  /** Whether a column may be a decimal, because the statement has such a cast. */
+  readonly hasDecimals: boolean
   /** Reads a query, the definition of a window, or other clauses, up to the closing parenthesis. */
   clauses(): string
   /** Whether one of these has an index of its `joinKeySql`. */
@@ -60,6 +68,7 @@ const EQUALITY = LEVEL_OF.get('=') as number
 const SUM = LEVEL_OF.get('+') as number
 const FIELD = LEVEL_OF.get('->') as number
 
+const JSON_EACH_COLUMN = /^(?:key|value|type|atom|id|parent|fullkey|path|json|root)$/
 const QUERY = /^(?:select|with|values)$/
 
 /** Reads expressions, and rewrites each comparison in them. */
@@ -85,16 +94,25 @@ export class ExpressionRewriter {
   private operation(left: Term, level: number): Term {
     const { cursor } = this
     const sign = cursor.take().toLowerCase()
+    if (sign === 'collate') this.context.constructs.add(sign)
     if (sign === 'collate') return { sql: `${left.sql} collate ${cursor.take()}`, isCollated: true }
     const right = this.read(level + 1)
     if (Object.hasOwn(OPERATORS, sign))
       return { sql: comparisonSql(left, OPERATORS[sign] as Operator, right), isCondition: true }
-    if (isArithmetic(sign)) return { sql: arithmeticSql(left, sign, right) }
+    if (isArithmetic(sign)) return this.arithmetic(left, sign, right)
     const isCollated = left.isCollated === true || right.isCollated === true
     if (level === FIELD) return { ...this.field(left, sign, right), isCollated }
     if (sign === '||') return { sql: concatSql(left, right), isCollated, isConcatenation: true }
     const convert = sign === 'escape' ? asText : asCondition
     return { sql: `${convert(left)} ${sign} ${convert(right)}`, isCollated, isCondition: sign !== 'escape' }
+  }
+
+  private arithmetic(left: Term, sign: ArithmeticOperator, right: Term): Term {
+    const isDecimal = hasDecimal([left, right])
+    // The types of a subquery's columns are unknown, so a dropped remainder gets a note.
+    if (sign === '/' && !isDecimal && this.context.hasDecimals)
+      return { sql: `${FUNCTIONS.divideFields}(${asNumber(left)}, ${asNumber(right)})` }
+    return { sql: arithmeticSql(left, sign, right), isDecimal }
   }
 
   private field(json: Term, arrow: string, step: Term): Term {
@@ -131,8 +149,9 @@ export class ExpressionRewriter {
       if (isRandom(left)) return `((${left.sql}) between (${minPrecedence.sql}) and (${right().sql}))`
       return `(${comparisonSql(left, '>=', minPrecedence)} and ${comparisonSql(left, '<=', right())})`
     }
-    if (!Object.hasOwn(OPERATORS, sign)) return `(${asText(left)} ${sign} ${asText(right())})`
-    return this.equality(left, right(), OPERATORS[sign] as '=' | '!=')
+    if (Object.hasOwn(OPERATORS, sign)) return this.equality(left, right(), OPERATORS[sign] as '=' | '!=')
+    this.context.constructs.add(sign)
+    return `(${asText(left)} ${sign} ${asText(right())})`
   }
 
   private equality(a: Term, b: Term, sign: '=' | '!=' | 'is'): string {
@@ -173,7 +192,10 @@ export class ExpressionRewriter {
     // In PostgreSQL, `~a + b` is `~(a + b)`.
     const term = this.read(Math.max(minPrecedence, word === '~' ? SUM : FIELD))
     if (word === '+') return { sql: `+ ${term.sql}`, isCollated: term.isCollated === true }
-    return { sql: word === '-' ? `(- ${asNumber(term)})` : `(~ ${arithmeticSql(term, '|', { sql: '0' })})` }
+    return {
+      sql: word === '-' ? `(- ${asNumber(term)})` : `(~ ${arithmeticSql(term, '|', { sql: '0' })})`,
+      isDecimal: hasDecimal([term]),
+    }
   }
 
   /** After an opening parenthesis. */
@@ -205,12 +227,13 @@ export class ExpressionRewriter {
     return {
       sql: write(({ sql }) => sql),
       text: write(asText),
+      isDecimal: hasDecimal(branches.map(([, result]) => result)),
       isJson: givesJson(branches.map(([, result]) => result)),
     }
   }
 
   /** A column, or the call of a function. */
-  readIdentifier(): Term {
+  private readIdentifier(): Term {
     const { cursor } = this
     let name = cursor.next.text.toLowerCase()
     let sql = cursor.take()
@@ -220,6 +243,31 @@ export class ExpressionRewriter {
       sql += `.${cursor.take()}`
     }
     return { sql, column: name }
+  }
+
+  /**
+   * Reads `json_each(…)` or `json_tree(…)` as a table. In its arguments, SQLite takes `value` or `key` for the function's
+   * own column, and returns no rows. A subquery before the function evaluates them in the scope of the outer query.
+   */
+  readTableFunction(position: 'first' | 'joined'): string {
+    const { cursor, context } = this
+    const name = cursor.take().toLowerCase()
+    cursor.expect('(')
+    const start = cursor.next
+    const given = this.values()
+    const column = findOwnColumn(cursor.since(start))
+    cursor.expect(')')
+    context.constructs.add(name)
+    const values = given.map((one, at) =>
+      at === 0 ? onlyJson(one) : pathInto(given[0] as Term, one, context.names).sql,
+    )
+    if (column === undefined) return `${name}(${values.join()})`
+    if (position === 'joined')
+      throw new RefusedExpression(
+        `${name} has its own column ${column}. Name the table in its argument, as in orders.${column}.`,
+      )
+    const names = values.map((_, at) => `"argument ${at + 1}"`)
+    return `(select ${values.map((sql, at) => `${sql} as ${names[at]}`).join()}), ${name}(${names.join()})`
   }
 
   private call(name: string): Term {
@@ -239,10 +287,21 @@ export class ExpressionRewriter {
       }
     if (cursor.accept('over')) clauses += ` over ${cursor.take()}`
     const call = { name, isDistinct, values, rest, clauses }
+    const isDecimal = givesDecimal(call)
+    context.constructs.add(constructName(call))
     const [sql, text] = [selectorCallSql(call, (term) => term.sql), selectorCallSql(call, asText)]
-    if (sql === null || text === null) return { sql: callSql(call), isCondition: name === 'exists' }
-    return { sql, text, isJson: /^(?:coalesce|ifnull)$/.test(name) && givesJson(values) }
+    if (sql === null || text === null) return { sql: callSql(call), isCondition: name === 'exists', isDecimal }
+    return { sql, text, isDecimal, isJson: /^(?:coalesce|ifnull)$/.test(name) && givesJson(values) }
   }
+}
+
+/** Finds an unqualified name that is also a column of `json_each`. A subquery has its own scope. */
+function findOwnColumn(sql: string): string | undefined {
+  const words = tokenize(sql).map(({ kind, text }) => (kind === 'string' ? '' : text.toLowerCase()))
+  if (words.includes('select')) return undefined
+  return words.find(
+    (word, at) => JSON_EACH_COLUMN.test(word) && words[at - 1] !== '.' && !/^[.(]$/.test(words[at + 1] ?? ''),
+  )
 }
 
 function literalTerm(sql: string): Term {

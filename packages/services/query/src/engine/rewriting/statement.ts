@@ -1,12 +1,16 @@
 // SQLite compares text byte by byte, and Node has no API for custom collations. So a statement is parsed again, and whatever compares, sorts or groups in it
 // is handed to the functions of `functions.ts`. All else is copied, and the values stay as the records have them.
+import { FUNCTIONS } from '../functions.ts'
 import type { ShownNames } from '../messages.ts'
 import { Cursor } from './cursor.ts'
 import { ExpressionRewriter, type StatementContext } from './expressions.ts'
-import { asCondition, isRandom, sortKeySql, type Term } from './terms.ts'
+import { asCondition, DECIMAL_TYPE, isRandom, sortKeySql, type Term } from './terms.ts'
+import { SPECIAL_CLAUSE } from './verified.ts'
 
 export interface RewriteResult {
   readonly sql: string
+  /** The functions, casts and keywords of the statement, by their names in `VERIFIED`. */
+  readonly constructs: ReadonlySet<string>
   /** The columns of joins that SQLite compares itself, although their values may have several spellings. */
   readonly inexactJoins: readonly string[]
   /** The terms of `order by` and `group by` that SQLite compares itself, because it is not known which expression they stand for. */
@@ -26,6 +30,7 @@ export function rewriteStatement(
   const statement = new StatementRewriter(sql, indexed, keyed, names)
   return {
     sql: statement.clauses(),
+    constructs: statement.constructs,
     inexactJoins: [...statement.inexactJoins],
     inexactKeys: [...statement.inexactKeys],
   }
@@ -50,6 +55,8 @@ const PLAIN_COLUMNS: readonly string[] = ['partition', 'offset', 'time']
 class StatementRewriter implements StatementContext {
   readonly inexactJoins = new Set<string>()
   readonly inexactKeys = new Set<string>()
+  readonly constructs = new Set<string>()
+  readonly hasDecimals: boolean
   readonly names: ShownNames
   /** The names that the statement has given to other values so far. */
   private readonly aliases = new Set<string>()
@@ -57,12 +64,12 @@ class StatementRewriter implements StatementContext {
   private readonly expressions: ExpressionRewriter
   private readonly indexed: ReadonlySet<string>
   private readonly keyed: ReadonlySet<string>
-  private isRecursive = false
   /** A column of a subquery can have any values, whatever it is called. */
   private readsOnlyTopics = true
 
   constructor(sql: string, indexed: ReadonlySet<string>, keyed: ReadonlySet<string>, names: ShownNames) {
     this.names = names
+    this.hasDecimals = DECIMAL_TYPE.test(sql)
     this.cursor = new Cursor(sql)
     this.expressions = new ExpressionRewriter(this.cursor, this)
     this.indexed = indexed
@@ -100,7 +107,8 @@ class StatementRewriter implements StatementContext {
       return `group by ${cursor.list(() => this.groupKey(expressions.read(), query)).join()}`
     if (cursor.accept('partition', 'by'))
       return `partition by ${cursor.list(() => sortKeySql(expressions.read())).join()}`
-    if (/^jsonb?_(?:each|tree)$/.test(word) && cursor.word(1) === '(') return expressions.readIdentifier().sql
+    if (/^jsonb?_(?:each|tree)$/.test(word) && cursor.word(1) === '(')
+      return expressions.readTableFunction(cursor.word(-1) === 'from' ? 'first' : 'joined')
     if (cursor.accept('(')) {
       this.readsOnlyTopics = false
       const inner = this.clauses()
@@ -108,7 +116,7 @@ class StatementRewriter implements StatementContext {
       return `(${inner})`
     }
     query.isCompound ||= /^(?:union|intersect|except)$/.test(word)
-    this.isRecursive ||= word === 'recursive'
+    if (SPECIAL_CLAUSE.test(word)) this.constructs.add(word)
     return cursor.take()
   }
 
@@ -153,12 +161,12 @@ class StatementRewriter implements StatementContext {
     })
     const by = (keys: readonly (string | null)[]): string =>
       `order by ${terms.map(({ term, direction }, at) => `${keys[at] ?? term.sql}${direction}`).join(', ')}`
-    // The frame of a window can be a distance, for which SQLite needs the number itself.
-    if (hasDistance(cursor)) return `${before} ${by([])}`
+    // The frame of a window can be a distance, for which SQLite needs a number.
+    if (hasDistance(cursor)) return `${before} ${by(terms.map(({ term }) => `${FUNCTIONS.frameKey}(${term.sql})`))}`
     if (!query.isCompound) return `${before} ${by(terms.map(({ term }) => this.orderKey(term, query)))}`
     // A compound can only be sorted by its columns as they are. In a recursive one the order decides what comes next.
     const names = terms.map(({ term }) => columnOfCompound(term, query))
-    if (this.isRecursive || names.includes(null)) {
+    if (this.constructs.has('recursive') || names.includes(null)) {
       for (const { term } of terms) if (term.isCollated !== true) this.inexactKeys.add(term.sql)
       return `${before} ${by([])}`
     }

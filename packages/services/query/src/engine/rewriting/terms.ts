@@ -20,6 +20,8 @@ export interface Term {
   readonly isField?: boolean
   /** It is what `||` gives. */
   readonly isConcatenation?: boolean
+  /** Its type in PostgreSQL is `numeric`, although SQLite holds a whole number as an integer. */
+  readonly isDecimal?: boolean
   /** It is 1, 0 or null. */
   readonly isCondition?: boolean
   /** The expression where text is needed, if SQLite's conversion would change a field. */
@@ -90,7 +92,12 @@ function withSqlNull({ sql, isJson }: Term): string {
   return isJson === true ? `nullif(${sql}, 'null')` : sql
 }
 
+export function hasDecimal(terms: readonly Term[]): boolean {
+  return terms.some(({ isDecimal }) => isDecimal === true)
+}
+
 export function arithmeticSql(a: Term, operator: ArithmeticOperator, b: Term): string {
+  if (operator === '/' && hasDecimal([a, b])) return `${FUNCTIONS.divideDecimals}(${withSqlNull(a)}, ${withSqlNull(b)})`
   // Integer division surprises with fields, because the double 5.0 of a record is the 5 of JSON. So it gets a note.
   if (operator === '/' && /->>|json_extract\(/.test(a.sql + b.sql))
     return `${FUNCTIONS.divideFields}(${withSqlNull(a)}, ${withSqlNull(b)})`
@@ -211,7 +218,7 @@ export const READS_JSON = /^jsonb?_(?:extract|each|tree|type|array_length)$/
 
 const READS_TEXT =
   /^(?:group_concat|string_agg|concat|concat_ws|replace|substr|substring|instr|length|[lr]?trim|upper|lower)$/
-const READS_NUMBERS = /^(?:sum|total|avg|abs|round|ceil|ceiling|floor|trunc|sign|exp)$/
+const READS_NUMBERS = /^(?:sum|total|avg|abs|ceil|ceiling|floor|trunc|sign|exp)$/
 const HAS_DOMAIN = /^(?:sqrt|pow|power|ln|log|log2|log10|asin|acos|acosh|atanh)$/
 const READS_TIME = /^(?:date|time|datetime|julianday|unixepoch|strftime|timediff)$/
 const WRITES_JSON = /^jsonb?_(?:array|object|group_array|group_object|insert|replace|set|quote)$/
@@ -226,10 +233,25 @@ export function selectorCallSql({ name, values }: Call, result: (term: Term) => 
   return `iif(${comparisonSql(first, '=', second)}, null, ${result(first)})`
 }
 
+export const DECIMAL_TYPE = /\bas\s+(?:decimal|numeric)\b/i
+const KEEPS_TYPE = /^(?:sum|min|max|abs|floor|ceil|ceiling|trunc|mod|coalesce|ifnull|nullif|iif|lag|lead|\w+_value)$/
+
+export function givesDecimal({ name, values, rest }: Call): boolean {
+  return name === 'cast' ? DECIMAL_TYPE.test(rest) : KEEPS_TYPE.test(name) && hasDecimal(values)
+}
+
+/** The name of a call in `VERIFIED`. SQLite ignores the size of a type, so only that of a decimal is omitted. */
+export function constructName({ name, rest }: Call): string {
+  if (name !== 'cast') return name
+  return `cast ${(DECIMAL_TYPE.exec(rest)?.[0] ?? rest).trim().toLowerCase().replace(' ( ', '(')}`
+}
+
 function castOperand(term: Term, type: string): string {
   if (/text|char|clob/i.test(type)) return asText(term)
   if (/bool/i.test(type)) return asCondition(term)
   if (/int/i.test(type)) return `${FUNCTIONS.integer}(${withSqlNull(term)})`
+  const [size, scale = '0'] = /\(\s*\d+\s*(?:,\s*(\d+)\s*)?\)/.exec(type) ?? []
+  if (DECIMAL_TYPE.test(type) && size !== undefined) return `${FUNCTIONS.round}(${withSqlNull(term)}, ${scale})`
   return /blob/i.test(type) ? term.sql : asNumber(term)
 }
 
@@ -238,6 +260,7 @@ export function callSql({ name, isDistinct, values, rest, clauses }: Call): stri
     `${name}(${isDistinct ? 'distinct ' : ''}${all.join(', ')} ${rest}) ${clauses}`
   const [first, second] = values
   const plain = values.map(({ sql }) => sql)
+  if (name === 'round') return `cast(${FUNCTIONS.round}(${withSqlNull(first as Term)}, ${second?.sql ?? 0}) as real)`
   if (READS_NUMBERS.test(name)) return call(values.map(asNumber))
   if (first === undefined || values.some(({ isCollated }) => isCollated === true)) return call(plain)
   if (name === 'min' || name === 'max')
