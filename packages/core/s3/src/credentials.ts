@@ -31,6 +31,19 @@ function forwardInvalidation(wrapper: Provider, inner: () => object | null): Pro
   })
 }
 
+/** The chain's errors after it has tried the endpoint of ECS, and that of EKS Pod Identity. */
+const CHAIN_EXHAUSTED = /from any providers|not a valid container metadata service hostname/
+
+/** The chain discards the error of a container's endpoint, so its outage would look like missing credentials. */
+function asContainerFailure(error: Error): Error {
+  const variable = ['AWS_CONTAINER_CREDENTIALS_RELATIVE_URI', 'AWS_CONTAINER_CREDENTIALS_FULL_URI'].find(
+    (name) => process.env[name],
+  )
+  if (variable === undefined || !CHAIN_EXHAUSTED.test(error.message)) return error
+  const message = `the endpoint in ${variable} returned no credentials; if this lasts, check it and the container's role`
+  return new Error(message, { cause: error })
+}
+
 /** AWS's default credential chain. It caches credentials, files and pending calls, so it is replaced after any failure. */
 export class DefaultChain {
   /** `memoized` keeps the SDK from adding a cache that cannot be reset. */
@@ -60,7 +73,7 @@ export class DefaultChain {
       return await chain(options)
     } catch (error) {
       if (this.chain === chain) this.reset()
-      throw error
+      throw asContainerFailure(error as Error)
     }
   }
 

@@ -7,6 +7,8 @@ export interface S3Error extends Error {
 
 /** Transient errors, even if the response has a status such as 400 or 200: S3 detects some only after it has begun to respond. */
 const TRANSIENT = /^(?:InternalError|SlowDown|ServiceUnavailable|RequestTimeout|OperationAborted|Throttl.*)$/
+/** STS reports these transient errors with the status 400. */
+const TRANSIENT_IN_STS = /^(?:IDPCommunicationError|RequestLimitExceeded|TooManyRequests)(?:Exception)?$/
 /** Errors without a response that are not retriable: invalid settings, and untrusted certificates. */
 const PERMANENT =
   /^(?:CredentialsProviderError|AbortError|TypeError|RangeError|ERR_INVALID_URL|ERR_TLS_CERT.*|CERT_.*|.*SELF_SIGNED.*|UNABLE_TO_.*)$/
@@ -18,7 +20,7 @@ const providerErrors = new WeakSet<Error>()
 /** Whether the request is retriable. */
 export function isRetriable(error: unknown): boolean {
   const { name, message, code = '', $metadata } = error as S3Error & { readonly code?: string }
-  if (TRANSIENT.test(name)) return true
+  if (TRANSIENT.test(name) || TRANSIENT_IN_STS.test(name)) return true
   const status = $metadata?.httpStatusCode
   if (message === NO_REGION) return false
   // With a status of success, the response was cut off or is not from S3.
