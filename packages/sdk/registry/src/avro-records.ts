@@ -2,6 +2,7 @@
 import { type AvroField, defaultBytes } from '@millrace/schema-model'
 import type * as Avsc from 'avsc'
 import { rememberFailure, createResolver, type ResolverOptions } from './avro-resolvers.ts'
+import { isOpaque, withoutMap } from './maps.ts'
 
 export type Library = Omit<typeof Avsc, 'default'>
 type Type = Avsc.Type
@@ -89,8 +90,8 @@ export function recordMethods(record: Type, fields: readonly RecordField[]): obj
       each((at) => `t${at}._skip(tap);`),
     ),
     _write: compileFunction(
-      parts,
-      `if (typeof value !== 'object') throw new Error('a record must be an object');${each(written)}`,
+      { ...parts, toRecord: [(value: unknown) => toRecord(value, fields)] },
+      `if (value?.constructor !== Object && (value = toRecord0(value)) === null) throw new Error('a record must be an object');${each(written)}`,
     ),
     _check: checker(record, fields),
     _update: (resolver: { _read: unknown }, writer: Type, options: ResolverOptions): void => {
@@ -104,16 +105,27 @@ export function recordMethods(record: Type, fields: readonly RecordField[]): obj
   }
 }
 
+/** Returns the object that has the fields. Returns null for a value such as a `Date`, which would yield only defaults. */
+function toRecord(value: unknown, fields: readonly RecordField[]): Fields | null {
+  if (typeof value !== 'object' || value === null) return null
+  const record = withoutMap(value) as Fields
+  const mayBeLost = Array.isArray(value) ? value.length > 0 : isOpaque(record)
+  return mayBeLost && !fields.some(({ name }) => name in record) ? null : record
+}
+
 function checker(record: Type, fields: readonly RecordField[]): InnerType['_check'] {
-  return (value, flags, hook, path) => {
-    const isRecord = typeof value === 'object' && value !== null
-    if (!isRecord || (flags === 1 && Object.keys(value).some((name) => fields.every((one) => one.name !== name)))) {
-      hook?.(value, record)
+  return (given, flags, hook, path) => {
+    const value = toRecord(given, fields)
+    if (
+      value === null ||
+      (flags === 1 && Object.keys(value).some((name) => fields.every((one) => one.name !== name)))
+    ) {
+      hook?.(given, record)
       return false
     }
     const fits = (field: RecordField): boolean => {
       path?.push(field.name)
-      const isValid = field.isValidIn(value as Fields, (part) => field.type._check(part, flags, hook, path))
+      const isValid = field.isValidIn(value, (part) => field.type._check(part, flags, hook, path))
       path?.pop()
       return isValid
     }

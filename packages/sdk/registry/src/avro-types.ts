@@ -4,7 +4,8 @@ import type * as Avsc from 'avsc'
 import { AvroCompiler, type LogicalClass, type LogicalTypes } from './avro-compiler.ts'
 import type { InnerType, Library } from './avro-records.ts'
 import { createResolver, type ResolverOptions } from './avro-resolvers.ts'
-import { withoutMap } from './maps.ts'
+import { isOpaque, withoutMap } from './maps.ts'
+import { toEnumerable } from './mismatch.ts'
 import { resolvedReferences } from './references.ts'
 import type { Schema } from './schemas.ts'
 
@@ -129,12 +130,16 @@ const MAP = {
   _update: resolverMethod('map', 'valuesType'),
   _check: {
     value(this: InnerType, ...[value, ...rest]: Parameters<InnerType['_check']>): boolean {
-      return (Object.getPrototypeOf(this) as InnerType)._check(withoutMap(value), ...rest)
+      const map = withoutMap(value)
+      if (!isOpaque(map)) return (Object.getPrototypeOf(this) as InnerType)._check(map, ...rest)
+      const [, hook] = rest
+      hook?.(value, this)
+      return false
     },
   },
   _write: {
     value(this: InnerType, tap: Tap, value: unknown): void {
-      ;(Object.getPrototypeOf(this) as InnerType)._write(tap, withoutMap(value))
+      ;(Object.getPrototypeOf(this) as InnerType)._write(tap, toEnumerable(value))
     },
   },
   _read: {

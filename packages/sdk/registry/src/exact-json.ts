@@ -1,5 +1,6 @@
-import { errorMessage } from '@millrace/base'
-import { withoutMap } from './maps.ts'
+import { argument, errorMessage } from '@millrace/base'
+import { SchemaError } from './errors.ts'
+import { isOpaque, withoutMap } from './maps.ts'
 
 /** An integer with this many digits may not be exact as a number. */
 const LONG_NUMBER = /\d{16}/
@@ -24,9 +25,18 @@ export function stringifyExactly(value: unknown): string {
   }
 }
 
-/** Like `stringifyExactly`, which is faster, but writes each `Map` as `{}`. */
+/** Like the faster `stringifyExactly`, but writes the entries of a `Map`, and refuses what else would become `{}`. */
 export function stringifyWithMaps(value: unknown): string {
-  return JSON.stringify(value, (_key, part: unknown) => (typeof part === 'bigint' ? rawJson(part) : withoutMap(part)))
+  return JSON.stringify(value, (key, given: unknown) => {
+    const part = withoutMap(given)
+    // JSON does have the content of a boxed primitive.
+    if (isOpaque(part) && JSON.stringify(part) === '{}')
+      throw new SchemaError(
+        `${key || 'the value'} is ${argument.describeValue(part)}, which would be written as {}`,
+        'Convert it to a plain object or a list, or give its class a toJSON method.',
+      )
+    return typeof part === 'bigint' ? rawJson(part) : part
+  })
 }
 
 /** `JSON.rawJSON`, which TypeScript does not know yet. */

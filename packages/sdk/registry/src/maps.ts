@@ -2,3 +2,41 @@
 export function withoutMap<T>(value: T): T {
   return value instanceof Map ? (Object.fromEntries(value) as T) : value
 }
+
+/**
+ * Whether a value has no enumerable properties, but is not known to be empty. Only an ordinary object without defined
+ * getters is known to be: a `Date`, a `Set` or a `Promise` keeps its content elsewhere.
+ */
+export function isOpaque(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null || isPlain(value) || Array.isArray(value)) return false
+  if (Object.keys(value).length > 0) return false
+  if (Object.prototype.toString.call(value) !== '[object Object]') return true
+  return hiddenNames(value).some((name) => Reflect.get(value, name) !== undefined)
+}
+
+function isPlain(value: object): boolean {
+  return Object.getPrototypeOf(value) === Object.prototype
+}
+
+/** The properties of an instance that `Object.keys` omits: its own that are not enumerable, and its class's getters. */
+export function hiddenNames(value: object): readonly string[] {
+  if (isPlain(value)) return []
+  const names = new Set(Object.getOwnPropertyNames(value))
+  // Inherited data properties are methods, or the defaults of generated classes.
+  for (let parent = Reflect.getPrototypeOf(value); parent !== null; parent = Reflect.getPrototypeOf(parent))
+    for (const name of getterNames(parent)) names.add(name)
+  for (const name of Object.keys(value)) names.delete(name)
+  return [...names]
+}
+
+const getters = new WeakMap<object, readonly string[]>()
+
+function getterNames(prototype: object): readonly string[] {
+  const known = getters.get(prototype)
+  if (known !== undefined) return known
+  const names = Object.getOwnPropertyNames(prototype).filter(
+    (name) => name !== '__proto__' && Object.getOwnPropertyDescriptor(prototype, name)?.get !== undefined,
+  )
+  getters.set(prototype, names)
+  return names
+}

@@ -1,4 +1,5 @@
 import { argument } from '@millrace/base'
+import { isOpaque, withoutMap } from './maps.ts'
 import { Decimal } from './values/decimal.ts'
 
 /** A part of a value that its schema does not allow. */
@@ -16,6 +17,13 @@ export function mismatch(expected: string, value: unknown): SchemaMismatch {
   return new SchemaMismatch(
     `must be ${expected}, not ${value instanceof Decimal ? truncate(value.text) : argument.describeValue(value)}`,
   )
+}
+
+/** Like `withoutMap`, for a writer that enumerates properties. Throws a `SchemaMismatch` if that would lose the content. */
+export function toEnumerable<T>(value: T): T {
+  const object = withoutMap(value)
+  if (isOpaque(object)) throw mismatch('a plain object or a Map', value)
+  return object
 }
 
 function truncate(digits: string): string {

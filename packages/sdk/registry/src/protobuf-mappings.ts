@@ -1,6 +1,5 @@
 import type { Enum } from 'protobufjs'
-import { withoutMap } from './maps.ts'
-import { mismatch, writeAt } from './mismatch.ts'
+import { mismatch, toEnumerable, writeAt } from './mismatch.ts'
 import type { Library } from './protobuf-compiler.ts'
 import { hasFields } from './values/record-value.ts'
 
@@ -139,7 +138,7 @@ export function mapMapping({ read, write }: Mapping, keys: Keys): Mapping {
       Object.fromEntries(Object.entries(map as object).map(([key, value]) => [keys.read(key), read(value)])),
     write: (map) => {
       if (!hasFields(map)) throw mismatch('an object', map)
-      const entries = Object.entries(withoutMap(map))
+      const entries = Object.entries(toEnumerable(map))
       return Object.fromEntries(
         entries.map(([key, value]) => [writeAt(keys.write as never, key, key), writeAt(write, value, key)]),
       )
@@ -159,7 +158,7 @@ export function entriesMapping({ read, write }: Mapping): Mapping {
       ),
     write: (map) => {
       if (!hasFields(map)) throw mismatch('an object', map)
-      return Object.entries(withoutMap(map)).map(([key, value]) => writeAt(write, { key, value }, key))
+      return Object.entries(toEnumerable(map)).map(([key, value]) => writeAt(write, { key, value }, key))
     },
   }
 }

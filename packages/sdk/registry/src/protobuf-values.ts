@@ -1,6 +1,6 @@
 import { nearestName } from '@millrace/base'
 import type { Field, Type } from 'protobufjs'
-import { withoutMap } from './maps.ts'
+import { hiddenNames, isOpaque, withoutMap } from './maps.ts'
 import { SchemaMismatch, mismatch } from './mismatch.ts'
 import type { Library } from './protobuf-compiler.ts'
 import {
@@ -34,13 +34,36 @@ export function defaultForm({ dates }: { readonly dates: boolean }): ProtobufFor
   return {
     scalar,
     fieldNames: ({ name }) => [name],
-    message: (type, plain) => special[type.fullName] ?? keepingNulls(type, plain),
+    message: (type, plain) => special[type.fullName] ?? keepingNulls(type, checkingOneofs(type, plain)),
   }
 }
 
 /** Whether null is a value of the field. For others it means that they are not set. */
 export function holdsNull({ resolvedType, repeated, map }: Field): boolean {
   return resolvedType?.fullName === '.google.protobuf.Value' && !repeated && !map
+}
+
+/** Readers keep only the last field of a `oneof`, so the ones before it must be empty, as generated defaults are. */
+function checkingOneofs(type: Type, plain: Mapping): Mapping {
+  const oneofs = type.oneofsArray
+    .filter(({ oneof }) => oneof.length > 1)
+    .map(({ name, fieldsArray }) => ({
+      name,
+      fields: fieldsArray.toSorted((a, b) => a.id - b.id).map((field) => field.name),
+    }))
+  if (oneofs.length === 0) return plain
+  return {
+    read: (message) => plain.read(message),
+    write: (value) => {
+      const message = plain.write(value) as Record<string, unknown>
+      for (const { name, fields } of oneofs) {
+        const given = fields.filter((field) => Object.hasOwn(message, field))
+        if (given.slice(0, -1).some((field) => message[field]))
+          throw new SchemaMismatch(`has ${given.join(' and ')}, but the oneof ${name} holds only one`)
+      }
+      return message
+    },
+  }
 }
 
 /** Writes the nulls that are values, unless one would replace another field of its `oneof`. */
@@ -153,9 +176,11 @@ class MessageMapping implements Mapping {
     if (!hasFields(value)) throw mismatch(`a ${this.name}`, value)
     const given = withoutMap(value) as Record<string, unknown>
     const message: Record<string, unknown> = {}
+    const getters = hiddenNames(given).filter((name) => this.byName.has(name))
+    if (getters.length === 0 && isOpaque(given)) throw mismatch(`an object with the fields of ${this.name}`, value)
     let at = ''
     try {
-      for (at of Object.keys(given)) {
+      for (at of getters.length === 0 ? Object.keys(given) : [...Object.keys(given), ...getters]) {
         const part = given[at]
         if (part === undefined || part === null) continue
         const field = this.byName.get(at) ?? this.unknown(at)

@@ -1,5 +1,4 @@
-import { withoutMap } from './maps.ts'
-import { mismatch } from './mismatch.ts'
+import { mismatch, toEnumerable } from './mismatch.ts'
 import type { Mapping } from './protobuf-mappings.ts'
 
 interface Long {
@@ -50,7 +49,7 @@ function writeJson(value: unknown): unknown {
 function writeStruct(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) throw mismatch('an object', value)
   return {
-    fields: Object.fromEntries(Object.entries(withoutMap(value)).map(([name, part]) => [name, writeJson(part)])),
+    fields: Object.fromEntries(Object.entries(toEnumerable(value)).map(([name, part]) => [name, writeJson(part)])),
   }
 }
 

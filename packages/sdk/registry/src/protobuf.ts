@@ -94,7 +94,8 @@ function decoder<T>(
   form: ProtobufForm,
 ): Decoder<T> {
   const mappings = new MessageMappings(protobuf, form)
-  const expected = message === undefined ? null : chosenMessage(read, message)
+  // An unknown name is an error of the options, and not of a record.
+  if (message !== undefined) chosenMessage(read, message)
   const find = messageFinder(protobuf, written)
   // Most records of a schema have the same message.
   const known = new Map<string, { readonly type: Type; readonly mapping: Mapping }>()
@@ -104,7 +105,7 @@ function decoder<T>(
     const path = find(indexes, content)
     let target = known.get(path)
     if (target === undefined) {
-      const type = read.root.lookupType(read.prefix + checkPath(path, written, read, expected))
+      const type = read.root.lookupType(read.prefix + checkPath(path, written, read, message))
       target = { type, mapping: mappings.of(type) }
       known.set(path, target)
     }
@@ -121,8 +122,11 @@ function decoder<T>(
 }
 
 /** The bytes of a message can be decoded as any other one, with meaningless results. So the record's message must be the expected one. */
-function checkPath(path: string, written: ProtobufFile, read: ProtobufFile, expected: string | null): string {
-  if (path === (expected ?? path) && indexesOf(read, path) !== null) return path
+function checkPath(path: string, written: ProtobufFile, read: ProtobufFile, message: string | undefined): string {
+  const expected = message === undefined ? null : chosenMessage(read, message)
+  // A name without its package also matches after the package was renamed.
+  const isOtherPackage = expected !== null && message !== expected && written.prefix !== read.prefix
+  if (!isOtherPackage && path === (expected ?? path) && indexesOf(read, path) !== null) return path
   throw new SchemaError(
     `the record is a ${written.prefix}${path}, not a ${read.prefix}${expected ?? chosenMessage(read, undefined)}`,
     'Choose another `message`, or omit it and `schema` to read all messages of the topic.',
