@@ -17,21 +17,7 @@ import { SNAPSHOTS_PREFIX, snapshotsIn } from '../format/snapshot.ts'
 import { POINTS_PREFIX, parsePointListing } from '../points/keys.ts'
 import { decodeHeartbeat, encodeHeartbeat, type Heartbeat, heartbeatKey, REMOVAL_LEASE_SHARE } from './heartbeat.ts'
 import { claimKey, type ListedOwner, type Owner, OWNERS_PREFIX, ownersIn } from './owners.ts'
-
-/**
- * Only `owned` allows writes. `foreign`: the bucket has another cluster's data. `superseded`: another cluster was restored from it.
- * `missing`: the bucket lacks the claim that the metadata names. `outdated`: the metadata is older than the bucket.
- */
-export const OWNERSHIP_STATES = [
-  'unconfirmed',
-  'owned',
-  'restoring',
-  'foreign',
-  'superseded',
-  'missing',
-  'outdated',
-] as const
-export type OwnershipState = (typeof OWNERSHIP_STATES)[number]
+import { type OwnershipState, ownershipProblem } from './ownership-state.ts'
 
 export interface OwnershipDeps {
   readonly world: Pick<World, 'clock' | 'timers' | 'log' | 'random'>
@@ -67,6 +53,8 @@ const EMPTY = new Uint8Array(0)
 /** How often a broker looks for its cluster's token or claim in the metadata. */
 const TOKEN_POLL_MS = 100
 const RETRY_MS = 1000
+/** The share of a lease that brokers leave between two heartbeats. R2 and GCS allow one write a second for each key. */
+const SPACING_SHARE = 0.04
 const FLUSH_US = 1_000_000
 
 /**
@@ -93,6 +81,8 @@ export class BucketOwnership {
   private heartbeatCreatedMs: number | null = null
   /** The generation in which this broker last changed the bucket. Its start counts as a change. */
   private changedGeneration: number | null = null
+  /** The generation in which the last check postponed its heartbeat; null if it did not. */
+  private postponedGeneration: number | null = null
   private refusal: Refusal | null = null
   /** The counter that a missing claim needs, so that new snapshots sort last. */
   private missingCounter = 1
@@ -156,18 +146,7 @@ export class BucketOwnership {
   /** Why writes are refused, and what to do. Null if they are not, and before the first check has ended. */
   get problem(): string | null {
     const { store, image } = this.deps
-    const restore = `"millrace restore ${store.url}"`
-    const claim = claimKey({ counter: this.missingCounter, token: image.tierOwner ?? '' }, image.tierClaim ?? '')
-    return {
-      owned: null,
-      unconfirmed:
-        this.failure && `This broker cannot confirm that its cluster owns ${store.url}: ${this.failure.message}`,
-      restoring: `This cluster is being restored and serves no applications. If the restore was interrupted, run ${restore} again.`,
-      foreign: `${store.url} has the data of another cluster, so this cluster writes nothing there. Run ${restore} to continue that cluster, or set remote.log.storage.url to this cluster's own prefix.`,
-      superseded: `Another cluster has taken over ${store.url}, so this cluster no longer writes there. Move its clients to the restored cluster and stop it.`,
-      missing: `${store.url} on this broker is not the store that the cluster has claimed, so this broker writes nothing there. Make remote.log.storage.url name the same store on all brokers: check its endpoint, or that the directory is shared. Only if all brokers report this and the store is the right one, create the empty object ${claim} there.`,
-      outdated: `The metadata of this cluster is older than ${store.url}, as after its controllers were restored from a backup, so it changes nothing there. Stop it, and run ${restore} in an empty cluster. To keep this cluster and give up the newer data instead, make sure that the original cluster is stopped, move the folder ${POINTS_PREFIX} away, and only then remove the object ${heartbeatKey(image.tierOwner ?? '')}.`,
-    }[this.state]
+    return ownershipProblem(this.state, { store, image, failure: this.failure, missingCounter: this.missingCounter })
   }
 
   private holds(lease: Lease | null): boolean {
@@ -234,6 +213,7 @@ export class BucketOwnership {
     const announcedMs = (heartbeat ?? listed.owner.legacyHeartbeats.at(-1))?.leaseMs ?? 0
     const removalUs = Math.min(leaseMs, announcedMs) * 1000 * REMOVAL_LEASE_SHARE
     const isRecent = heartbeat !== null && Math.abs(world.clock.wallMs() - heartbeat.wallMs) < leaseMs / 3
+    if (isRecent && this.shareHeartbeat(listed, heartbeat)) return
     this.raiseGeneration(() => {
       if (isRecent && heartbeat.generation === tierGeneration(image)) return this.grant(listed)
       const sentUs = world.clock.monotonicUs()
@@ -248,6 +228,24 @@ export class BucketOwnership {
         this.list(listed.owner.token, (again) => this.grant(again, sentUs + (leaseMs * 1000) / 3))
       })
     })
+  }
+
+  /**
+   * Grants the lease without a write, and returns true, if another broker has just written the heartbeat. A second check
+   * follows soon, and writes only if no broker has recorded a later generation meanwhile.
+   */
+  private shareHeartbeat(listed: Confirmation, heartbeat: Heartbeat): boolean {
+    const { image, world, leaseMs } = this.deps
+    const [postponed, spacingMs] = [this.postponedGeneration, leaseMs * SPACING_SHARE]
+    const isRecorded = heartbeat.generation > (postponed ?? this.changedGeneration ?? Infinity)
+    const mustWait = !isRecorded && postponed === null && Math.abs(world.clock.wallMs() - heartbeat.wallMs) < spacingMs
+    this.postponedGeneration = mustWait ? tierGeneration(image) : null
+    if (!mustWait && (postponed === null || !isRecorded)) return false
+    this.changedGeneration ??= tierGeneration(image)
+    this.grant(listed)
+    this.timer?.cancel()
+    this.checkAfter(mustWait ? spacingMs : Infinity)
+    return true
   }
 
   /** The operator has removed the heartbeat. New points must not continue those of the history that this cluster has lost. */

@@ -10,7 +10,7 @@ const CLAIM = 'c'.repeat(22)
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: 30 * Number(process.env['MILLRACE_DEPTH'] ?? 1) }, (_, at) => FIRST + at)
 
-function scene(seed = 0) {
+function scene(seed = 0, leaseMs = LEASE_MS) {
   const random = new SeededRandom(`ownership ${seed}`)
   const world = testWorld()
   const { time } = world
@@ -31,7 +31,7 @@ function scene(seed = 0) {
         return claims.get(tierOwner) ?? null
       },
     }
-    const parts = { world, image, store: connect(to), leaseMs: LEASE_MS }
+    const parts = { world, image, store: connect(to), leaseMs }
     const ownership = new BucketOwnership(parts, {
       proposeClaim: (claim) => void time.after(5000, () => claims.set(tierOwner, image.tierClaim ?? claim)),
       proposeGeneration: (next, done) =>
@@ -338,4 +338,24 @@ test.each(SEEDS)('after a takeover under faults, the old cluster never writes ag
     time.pass(50)
   }
   expect([returned.ownership.state, next.ownership.state]).toEqual(['superseded', 'owned'])
+})
+
+test('many busy brokers share their heartbeats, and keep their leases', () => {
+  const leaseMs = 60_000
+  const { time, generations, broker } = scene(0, leaseMs)
+  const token = 't'.repeat(22)
+  const brokers = Array.from({ length: 100 }, () => broker(token))
+  const workFor = (seconds: number): void => {
+    for (let step = 0; step < 10 * seconds; step++) {
+      for (const { ownership } of brokers) ownership.bucketChanged()
+      time.pass(100)
+      expect(brokers.every(({ ownership }) => ownership.mayWrite)).toBe(true)
+    }
+  }
+  time.pass(5 * leaseMs)
+  const puts = brokers.map(({ unguarded }) => vi.spyOn(unguarded, 'put'))
+  const before = generations.get(token) ?? 0
+  workFor(120)
+  expect(puts.flatMap(({ mock }) => mock.calls).length).toBeLessThan(60)
+  expect(generations.get(token)).toBeGreaterThan(before + 4)
 })
