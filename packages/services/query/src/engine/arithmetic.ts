@@ -67,12 +67,12 @@ export function toInteger(value: SqlValue): bigint | null {
 
 /** Rounds the decimal digits half away from zero, so 1.005 becomes 1.01 although its double is slightly less. */
 export function roundDecimal(value: SqlValue, digits: SqlValue): SqlNumber | null {
-  const [number, places] = [toNumber(value), toInteger(digits)]
-  if (number === null || places === null) return null
-  if (typeof number === 'bigint' && places >= 0n) return number
+  const [number, scale] = [toNumber(value), toInteger(digits)]
+  if (number === null || scale === null) return null
+  if (typeof number === 'bigint' && scale >= 0n) return number
   const [mantissa, exponent] = Math.abs(Number(number)).toExponential().split('e')
-  const scaled = Number(`${mantissa}e${Number(exponent) + Number(places)}`)
-  return scaled < 2 ** 53 ? Math.sign(Number(number)) * Number(`${Math.round(scaled)}e${-places}`) || 0 : number
+  const scaled = Number(`${mantissa}e${Number(exponent) + Number(scale)}`)
+  return scaled < 2 ** 53 ? Math.sign(Number(number)) * Number(`${Math.round(scaled)}e${-scale}`) || 0 : number
 }
 
 /** Keeps the fraction also for two integers. A quotient without one stays exact. */
