@@ -1,10 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '@millrace/client'
-import { Application, CAPTURED, WITH_TARGET } from './application.ts'
+import { Application, ARCHIVE, CAPTURED, WITH_TARGET } from './application.ts'
 import { differences } from './comparison.ts'
 import { Connectors, topicOf } from './connectors.ts'
 import { seededDraw, type Draw, pick, type World } from './dialect.ts'
 import { type Counts, Journal } from './journal.ts'
+import { OtherCopies } from './other-copies.ts'
 import { Replay } from './replay.ts'
 import { Sessions } from './sessions.ts'
 import type { Workers } from './workers.ts'
@@ -23,6 +24,7 @@ export interface ApplicationRunOptions {
   readonly client: Client
   readonly counts: Counts
   readonly scale: number
+  readonly searchUrl: string | null
 }
 
 /** How long an application works: at least this many steps, and until the disturbances have ended. */
@@ -39,9 +41,11 @@ export class ApplicationRun {
   readonly sessions: Sessions
   readonly connectors: Connectors
   private readonly application: Application
+  private readonly others: OtherCopies
   private readonly draw: Draw
   private readonly pauseMs: number
   private isStarted = false
+  private hasRaisedLimit = false
   /** The end of the step or outage that is under way. */
   private turn: Promise<unknown> = Promise.resolve()
 
@@ -53,6 +57,7 @@ export class ApplicationRun {
     const connectors = new Connectors({ world, workers, replay, journal, draw: seededDraw(seed, 'orders') })
     const draw = seededDraw(seed, 'statements')
     this.application = new Application({ dialect: world.dialect, sessions, journal, connectors, draw, scale })
+    this.others = new OtherCopies(options)
     this.options = options
     this.journal = journal
     this.sessions = sessions
@@ -65,7 +70,9 @@ export class ApplicationRun {
   static async begin(options: ApplicationRunOptions): Promise<ApplicationRun> {
     const { client, world } = options
     const topics = [...new Set(CAPTURED.map((table) => topicOf(world, table))), `${world.name}.message`]
-    await Promise.all(topics.map((name) => client.admin.createTopic({ name, partitions: 1 })))
+    await Promise.all(
+      [...topics, `${world.name}.ledger`].map((name) => client.admin.createTopic({ name, partitions: 1 })),
+    )
     const run = new ApplicationRun(options, topics)
     await run.application.prepare()
     return run
@@ -76,9 +83,13 @@ export class ApplicationRun {
     const ending = new AbortController()
     const write = async (): Promise<void> => {
       const start = pick(this.draw, [0, this.draw(steps / 4)])
+      const oversized = this.draw(steps)
       for (let step = 0; step < steps || !isCalm(); step++) {
         if (step === start && !this.isStarted) await this.inTurn(() => this.start())
         await this.inTurn(() => this.application.step())
+        if (step === oversized) await this.inTurn(() => this.application.writeOversized())
+        if (step % 5 === 0 && this.isStarted) await this.inTurn(() => this.others.addEntry(this.draw(2 ** 12)))
+        if (step % 10 === 0 && step > oversized) await this.raiseSizeLimit(await this.connectors.failures())
         await sleep(this.draw(this.pauseMs))
       }
       await this.inTurn(() => this.sessions.commitAll())
@@ -115,10 +126,12 @@ export class ApplicationRun {
     for (let poll = 0, due = 0; ; poll++) {
       await sleep(POLL_INTERVAL_MS)
       const failures = await this.connectors.failures()
+      await this.raiseSizeLimit(failures)
       const isLate = poll >= MAX_STABLE_PERIODS * stablePolls
       if (replay.records > last.records) [last, due] = [{ ...last, records: replay.records, look: poll }, poll + 1]
       if (poll < due && !isLate) continue
-      const found = await differences(this.options.world, sessions.tables.values(), replay)
+      const ofTables = await differences(this.options.world, sessions.tables.values(), replay)
+      const found = ofTables.length > 0 ? ofTables : await this.others.differences(replay)
       if (found.join() !== last.found) last = { ...last, found: found.join(), look: poll }
       if (found.length === 0) return sessions.refused
       if (isLate || poll - last.look >= stablePolls) return [...failures, ...sessions.refused, ...found]
@@ -130,11 +143,21 @@ export class ApplicationRun {
     const { client, counts, world } = this.options
     counts.add('records', this.replay.records)
     await this.connectors.delete()
+    if (this.isStarted) await this.others.delete()
     await this.replay.close()
     await this.sessions.disconnect()
     await world.close()
     const topics = (await client.admin.listTopics()).map(({ name }) => name)
     await client.admin.deleteTopics(topics.filter((name) => name.startsWith(`${world.name}.`)))
+  }
+
+  /** Acts as an operator would whose source has failed at an oversized row. */
+  private async raiseSizeLimit(failures: readonly string[]): Promise<void> {
+    const { client, world } = this.options
+    if (this.hasRaisedLimit || !failures.some((failure) => failure.includes('max.message.bytes'))) return
+    this.hasRaisedLimit = true
+    this.journal.event('size limits raised for an oversized row')
+    await client.admin.alterTopicConfigs(topicOf(world, ARCHIVE), { 'max.message.bytes': '8000000' })
   }
 
   private inTurn(action: () => Promise<void>): Promise<void> {
@@ -146,6 +169,7 @@ export class ApplicationRun {
   /** The snapshot may begin during a commit, and copies may be swapped in as soon as its first rows have come. */
   private async start(): Promise<void> {
     const { application, draw, options, replay } = this
+    await this.others.create()
     this.isStarted = true
     const swaps = draw(3) > 0 && (await application.beginCopies())
     if (draw(2) === 0 && options.scale === 1) await options.world.delayCommit()

@@ -11,7 +11,7 @@ const IDS = 900
 const WITHOUT_TARGET = ['t0', 't1']
 const MIGRATED = [...WITHOUT_TARGET, 't2', 't3']
 /** It has the large values and transactions. A snapshot reads it first, and takes long enough for a migration of the others. */
-const ARCHIVE = 'archive'
+export const ARCHIVE = 'archive'
 /** Their rows have no key. The first one only grows. */
 export const NOTES = 'notes'
 const SCRATCH = 'scratch'
@@ -113,7 +113,7 @@ export class Application {
     sessions.hold(actor, table)
     if (isInTree) return this.writeTree(actor)
     if (isLarge) return this.writeMuch(actor, table)
-    const migration = table.name === ARCHIVE ? null : this.drawMigration(table)
+    const migration = table.name === ARCHIVE ? this.drawKeyType(table) : this.drawMigration(table)
     return migration === null ? this.write(actor, table) : this.migrate(actor, migration)
   }
 
@@ -132,6 +132,15 @@ export class Application {
   async note(): Promise<void> {
     await this.sessions.commitAll()
     await this.sessions.run(this.sessions.actors[0], `INSERT INTO ${NOTES} VALUES (${++this.serial}, 'note')`)
+  }
+
+  /** Commits a row that is too large for its topic, between two that fit. */
+  async writeOversized(): Promise<void> {
+    const rows = range(++this.serial * 200_000, 3).map(
+      (id, at) => `(${id}, 1, repeat('much', ${at === 1 ? 300_000 : 1}))`,
+    )
+    await this.sessions.commitAll()
+    await this.sessions.run(this.sessions.actors[0], `INSERT INTO ${ARCHIVE} VALUES ${rows.join(', ')}`)
   }
 
   private does(habit: keyof Application['habits']): boolean {
@@ -170,6 +179,10 @@ export class Application {
       this.options.journal.counts.add('logical messages')
     }
     await this.sessions.close(actor, 'COMMIT')
+  }
+
+  private drawKeyType(table: Table): Migration | null {
+    return this.does('alter') && this.draw(4) === 0 ? this.migrations.widenKey(table, table.epoch) : null
   }
 
   private drawMigration(table: Table): Migration | null {

@@ -14,7 +14,7 @@ const TICK_MS = 250
 const MAX_ABSENCE_MS = 8_000
 
 /** The sink needs schemas to know the units of times. */
-const CONVERTER: Settings = {
+export const CONVERTER: Settings = {
   'value.converter': 'JsonConverter',
   'value.converter.schemas.enable': 'true',
   'value.converter.decimal.format': 'NUMERIC',
@@ -34,6 +34,14 @@ const HABITS: Readonly<Record<Kind, readonly Settings[]>> = {
 
 export function topicOf({ name, schema }: World, table: string): string {
   return `${name}.${schema}.${table === FILES ? DIRECTORIES : table}`
+}
+
+export function targetConnection({ targetUrl, source }: World): Settings {
+  return {
+    'connection.url': targetUrl,
+    'connection.user': source['database.user'] ?? '',
+    'connection.password': source['database.password'] ?? '',
+  }
 }
 
 export interface ConnectorsOptions {
@@ -169,9 +177,7 @@ export class Connectors implements ConnectorStatus {
     return {
       'connector.class': 'jdbc-sink',
       topics: [...new Set(WITH_TARGET.map((table) => topicOf(world, table)))].join(),
-      'connection.url': world.targetUrl,
-      'connection.user': world.source['database.user'] ?? '',
-      'connection.password': world.source['database.password'] ?? '',
+      ...targetConnection(world),
       'table.name.format': '${source.table}',
       'insert.mode': 'upsert',
       'pk.mode': 'record_key',

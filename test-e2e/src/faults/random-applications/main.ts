@@ -12,6 +12,7 @@ const USAGE = `npm run e2e -- random-applications [--database ${DATABASES.join('
 Applications that are drawn from seeds write and migrate tables of a real database. A source reads them, and a JDBC sink writes a second database. Meanwhile two
 workers are killed and paused, the database crashes, and the connectors are paused, stopped and reconfigured. After each act the records of each topic, applied
 in order, and the tables of the sink must give the rows of the source. Locks and timing decide what happens first, so a seed repeats its habits, not each step.
+OpenSearch also indexes one table, a JDBC source polls another, and one row is too large until its topic's limit is raised.
 
   --minutes N        no act begins after this time
   --checkout DIR     runs the workers and connectors of another checkout
@@ -82,6 +83,7 @@ function readPlan(): Plan {
   return {
     database,
     checkout,
+    hasSearch: true,
     workers: 2,
     disturbances: ['kills of a worker', 'kills of a worker', 'pauses of a worker', 'crashes of the database'],
     steps: 120,

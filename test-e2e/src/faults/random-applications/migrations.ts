@@ -138,7 +138,7 @@ export class Migrations {
     }
   }
 
-  private widenKey(table: Table, epoch: number): Migration {
+  widenKey(table: Table, epoch: number): Migration {
     const statements = [this.dialect.widen(table.name, { name: 'id', isNullable: false }, 'bigint')]
     return { kind: 'widen the key', target: statements, statements, next: { ...table, epoch } }
   }

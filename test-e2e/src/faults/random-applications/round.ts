@@ -20,6 +20,8 @@ export interface Plan {
   readonly database: DatabaseName
   readonly workers: number
   readonly checkout?: string | undefined
+  /** OpenSearch also gets a table. */
+  readonly hasSearch?: boolean
   /** Each act has one or two of these. */
   readonly disturbances: readonly Disturbance[]
   /** An act has at least this many steps, and ends with a comparison. */
@@ -36,6 +38,7 @@ export interface Plan {
 export interface RoundDeps {
   readonly plan: Plan
   readonly server: TestServer
+  readonly searchUrl: string | null
   readonly cluster: TestCluster
   readonly workers: Workers
   readonly logs: string
@@ -45,11 +48,13 @@ export interface RoundDeps {
 /** Starts a database server and a cluster, and ends them and the workers afterwards. */
 export async function withStage<T>(plan: Plan, use: (deps: RoundDeps) => Promise<T>): Promise<T> {
   await using server = await startServer(plan.database)
+  await using search = plan.hasSearch === true ? await startServer('opensearch') : null
+  const searchUrl = search?.settings['ENDPOINT'] ?? null
   await using cluster = await startSmallCluster()
   const logs = mkdtempSync(join(tmpdir(), 'random-applications-'))
   const workers = await Workers.create(cluster, { count: plan.workers, directory: logs, checkout: plan.checkout })
   try {
-    return await use({ plan, server, cluster, workers, logs, counts: new Counts() })
+    return await use({ plan, server, searchUrl, cluster, workers, logs, counts: new Counts() })
   } finally {
     await workers.close()
     rmSync(logs, { recursive: true })
@@ -99,6 +104,7 @@ export class Round {
         client: cluster.client,
         counts,
         scale: plan.scale,
+        searchUrl: deps.searchUrl,
       })
       run.journal.write(`-- round ${seeds[0]}; exactly once: ${round.isExact}; ${round.serverSettings ?? ''}`)
       return run
