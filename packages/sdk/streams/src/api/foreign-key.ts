@@ -43,7 +43,8 @@ export function joinForeignKey(
     type: 'answer',
     name: `${name}-answer`,
     inputs: [subscriptions.input, right.input],
-    stores: [subscribers, emittedStore(join.right.emitted, right.key, name)],
+    // A right row counts as emitted only when the rest of its fan-out is stored.
+    stores: [subscribers, { ...emittedStore(join.right.emitted, right.key, name), writeOrder: 'last' }],
     reads: right.reads,
     create: respond(subscribers.name, join.right),
   })

@@ -45,9 +45,20 @@ const BACKLOG: LinkKey = [NO_KEY, 'backlog']
 const PARTIAL: LinkKey = [NO_KEY, 'partial']
 const UNLINKED: Link = { previous: NO_KEY, next: '' }
 
+/**
+ * Without transactions it is written before the right table. A deletion that the table already has is not emitted again
+ * when its record is replayed, so its paused fan-out must be stored by then.
+ */
 export function subscriberStore(name: string): StoreSpec<LinkKey, Link> {
   const partialMark = { key: PARTIAL, value: UNLINKED }
-  return { name, keys: plainKeys(json<LinkKey>()), value: json<Link>(), role: 'internal', partialMark }
+  return {
+    name,
+    keys: plainKeys(json<LinkKey>()),
+    value: json<Link>(),
+    role: 'internal',
+    writeOrder: 'first',
+    partialMark,
+  }
 }
 
 /**

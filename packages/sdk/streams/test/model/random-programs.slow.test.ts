@@ -64,7 +64,7 @@ it(`records that come again after a crash replace no result by a smaller one (MI
 })
 
 it(`a foreign-key join pauses in a fan-out, and survives partial commits (MILLRACE_SEED=${FIRST})`, () => {
-  for (const seed of SEEDS) expect({ seed, faults: foreignKeyFaults(seed) }).toMatchObject({ faults: [] })
+  for (const seed of [47, 91, ...SEEDS]) expect({ seed, faults: foreignKeyFaults(seed) }).toMatchObject({ faults: [] })
 })
 
 it(`one slow call does not idle the other slots (MILLRACE_SEED=${FIRST})`, async () => {

@@ -77,7 +77,9 @@ export function foreignKeyFaults(seed: number): string[] {
   const disturbances: Disturbance[] = []
   let at = START
   const write = (topic: string, key: string): void => {
-    const value = random.chance(0.1) ? null : { u: random.pick(['a', 'a', 'd']), x: arrivals.length }
+    const value = random.chance(topic === 'right' ? 0.4 : 0.1)
+      ? null
+      : { u: random.pick(['a', 'a', 'd']), x: arrivals.length }
     arrivals.push({ at, topic, key, value, timestamp: at })
   }
   for (let round = 0; round < 8; round++, at += 20_000) {
