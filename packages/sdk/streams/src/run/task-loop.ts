@@ -152,10 +152,7 @@ export class TaskLoop implements Disposable {
    */
   async add(records: AsyncIterable<ConsumedRecord>): Promise<boolean> {
     for await (const record of records) {
-      for (this.advance(); this.task.jobs.isBlocking && !this.deps.ending.aborted; this.advance()) {
-        if (this.isDue) await this.commit()
-        await this.pause({ isBusy: false, ms: this.pauseMs })
-      }
+      await this.runJobsUntil(() => !this.task.jobs.isBlocking)
       if (this.deps.ending.aborted) return false
       this.task.process(record)
       this.hasProcessed = true
@@ -204,16 +201,31 @@ export class TaskLoop implements Disposable {
   private async load(): Promise<void> {
     const { deps, task } = this
     await task.jobs.loaded()
+    const schemas = tableSchemas(deps.subTopology)
+    const { adopting = [], schemas: stored = {} } = this.progress
+    // An earlier release has emitted the rows as they are stored, so they must be recorded before they change.
+    if (adopting.length > 0 && Object.keys(schemas).some((topic) => schemas[topic] !== stored[topic]))
+      await this.runJobsUntil(() => task.jobs.isFinished)
+    if (deps.ending.aborted) return
     let hasReread = false
     for await (const _ of rereadTables(deps, (name) => task.store(name))) {
       hasReread = true
       if (this.isDue) await this.commit()
     }
-    this.progress = { ...this.progress, schemas: tableSchemas(deps.subTopology) }
+    this.progress = { ...this.progress, schemas }
     if (!hasReread) return
+    task.jobs.restartBackground()
     // The new schemas are committed even if no row has changed.
     this.committed = ''
     await this.commit()
+  }
+
+  /** Takes no records meanwhile. It also resolves when the task has to stop. */
+  private async runJobsUntil(isDone: () => boolean): Promise<void> {
+    for (this.advance(); !isDone() && !this.deps.ending.aborted; this.advance()) {
+      if (this.isDue) await this.commit()
+      await this.pause({ isBusy: false, ms: this.pauseMs })
+    }
   }
 
   /** Gives a turn to jobs and timers. */

@@ -50,7 +50,7 @@ export class EmittedRows<E extends Emission> {
     this.emitter = emitter
     this.emitted = context.store(emitter.store)
     this.lookup = emitter.table.read(context)
-    context.inBackground(this.reconcileAll())
+    context.inBackground(() => this.reconcileAll())
   }
 
   receive(row: Row): void {
@@ -119,7 +119,8 @@ export class EmittedRows<E extends Emission> {
     const { hasFailed, needsHeaders } = this.context.lookups
     if (needsHeaders) this.skipped.needsHeaders = true
     else if (hasFailed || error !== undefined) this.skipped.hasFailed = true
-    else return found
-    return null
+    // A failure retracts nothing. But a row without an emission gets the one that a record would have, such as that of a
+    // left join without its right side.
+    return needsHeaders || (hasFailed && before !== null) ? null : found
   }
 }

@@ -28,7 +28,7 @@ export class TableFilterOperator {
     this.filter = filter
     this.leftOut = context.store(filter.store)
     this.emit = context.output()
-    if (context.adopting.has(filter.store)) context.inBackground(this.adopt())
+    context.inBackground(() => this.adopt())
   }
 
   readonly receive = (row: Row): void => {
@@ -43,7 +43,7 @@ export class TableFilterOperator {
         if (error !== undefined) throw error.cause
         return value
       },
-      computeOld: () => applyTo(select, row, 'old'),
+      computeOld: () => (wasLeftOut ? null : applyTo(select, row, 'old')),
       wasEmitted: () => this.wasEmitted(row, { wasLeftOut }),
     })
   }
@@ -65,6 +65,7 @@ export class TableFilterOperator {
   /** Records the keys that an earlier release has left out. */
   private *adopt(): Job {
     const { table, store, id } = this.filter
+    if (!this.context.adopting.has(store)) return
     const lookup = table.read(this.context)
     for (const name of table.reads)
       yield* this.context.scan(name).each((key) => {

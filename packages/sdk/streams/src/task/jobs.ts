@@ -12,7 +12,8 @@ export interface JobsDeps {
 export class Jobs {
   private readonly deps: JobsDeps
   private readonly urgent: Job[] = []
-  private readonly background: Job[] = []
+  private background: Job[] = []
+  private readonly starts: (() => Job)[] = []
   /** The jobs that wait for the database, with a promise that never rejects. */
   private readonly reads = new Map<Job, Promise<void>>()
   private failure: { readonly error: unknown } | null = null
@@ -24,6 +25,10 @@ export class Jobs {
   /** Whether records and timers must wait for a job. */
   get isBlocking(): boolean {
     return this.urgent.length > 0
+  }
+
+  get isFinished(): boolean {
+    return this.urgent.length + this.background.length === 0
   }
 
   get isReading(): boolean {
@@ -48,8 +53,14 @@ export class Jobs {
   }
 
   /** Adds a job that takes turns with the records. */
-  addBackground(job: Job): void {
-    this.background.push(job)
+  addBackground(start: () => Job): void {
+    this.starts.push(start)
+    this.background.push(start())
+  }
+
+  /** Starts all background jobs from their beginning. */
+  restartBackground(): void {
+    this.background = this.starts.map((start) => start())
   }
 
   /** Continues the jobs in order, until the turn is over. It throws if the database could not be read. */

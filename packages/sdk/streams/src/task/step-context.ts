@@ -17,8 +17,8 @@ export interface StepContext {
   load(job: Job): void
   /** Completes a job before the next record or timer. The watermark of the step waits for it. */
   defer(job: Job): void
-  /** Runs a job in turns with the records. */
-  inBackground(job: Job): void
+  /** Runs a job in turns with the records, and again if the rows of a table change without records. */
+  inBackground(start: () => Job): void
   /** Whether the turn is over, so that a step must defer the rest of a long job. */
   readonly mustPause: () => boolean
   /** The function that emits a row to the steps downstream of an output. */

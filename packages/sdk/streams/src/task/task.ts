@@ -268,7 +268,7 @@ export class Task {
       scan: (store) => this.scan(store, options),
       load: (job) => jobs.load(job),
       defer: (job) => jobs.addUrgent(followedBy(job, watermark.hold())),
-      inBackground: (job) => jobs.addBackground(job),
+      inBackground: (start) => jobs.addBackground(start),
       mustPause: () => host.mustPause?.() === true,
       timers: (store, onTimer, clock) => timers.create(store, onTimer, clock),
       watermark: () => watermark.closed,
