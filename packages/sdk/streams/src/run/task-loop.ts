@@ -13,6 +13,7 @@ import { MarkerWriter } from './markers.ts'
 import type { RunSettings } from './options.ts'
 import type { CommitRecord, Outputs } from './outputs.ts'
 import { offsetsToCommit, type Progress } from './progress.ts'
+import { readSampleKeys } from './sample-keys.ts'
 import type { State } from './state.ts'
 import { loadReaderSchemas, rereadTables, tableSchemas } from './table-schemas.ts'
 import { type PartitionCounts, countTasks } from './topics.ts'
@@ -95,7 +96,7 @@ export class TaskLoop implements Disposable {
   /** The first commit also purges, so that a worker that restarts often leaves nothing behind. */
   private purgedAt = -Infinity
 
-  private constructor(deps: LoopDeps) {
+  private constructor(deps: LoopDeps, sampleKeys: ReadonlyMap<string, unknown>) {
     const { topology, subTopology, partition, progress, idleMs, settings } = deps
     this.deps = deps
     this.turn = new Turn(deps.world)
@@ -118,6 +119,7 @@ export class TaskLoop implements Disposable {
       subTopology,
       partition,
       hasSortedKeys: topology.hasSortedKeys,
+      sampleKeys,
       mayRepeat: settings.guarantee === 'atLeastOnce',
       host: this.host(),
       now: this.wallClock,
@@ -138,7 +140,7 @@ export class TaskLoop implements Disposable {
 
   static async create(deps: LoopDeps): Promise<TaskLoop> {
     await loadReaderSchemas(deps.topology, deps.subTopology)
-    const loop = new TaskLoop(deps)
+    const loop = new TaskLoop(deps, await readSampleKeys(deps))
     await loop.load().catch((error: unknown) => {
       loop[Symbol.dispose]()
       throw error

@@ -28,7 +28,7 @@ export interface Emitter<E extends Emission> {
   /** Replaces one emission by another. */
   readonly replace: (row: Row, before: E | null, after: E | null) => void
   /** It is called after `replace` for a row that has changed without a record. */
-  readonly corrected?: (row: Row) => void
+  readonly corrected?: (row: Row, last: E) => void
 }
 
 /**
@@ -101,7 +101,7 @@ export class EmittedRows<E extends Emission> {
       else this.emitted.set(key, after, row.timestamp)
       if (before === null && this.isAdopting) return
       this.emitter.replace(row, before, after)
-      this.emitter.corrected?.(row)
+      this.emitter.corrected?.(row, (after ?? before) as E)
     })
   }
 

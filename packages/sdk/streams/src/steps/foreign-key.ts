@@ -6,7 +6,7 @@ import { forState } from '../task/state-format.ts'
 import { digest, EmittedRows } from './emitted-rows.ts'
 import type { Join } from './stream-join.ts'
 import { type Send, type Subscriber, Subscribers } from './subscribers.ts'
-import { emitChange, orNothing, type ReadableTable } from './tables.ts'
+import { emitChange, orNothing, type ReadableTable, StoredRecord } from './tables.ts'
 
 // A foreign-key join takes three steps, because the rows of both sides are in different partitions:
 //
@@ -105,23 +105,30 @@ export function subscribe({ name, keyOf, kind, merge, left, right }: ForeignKeyJ
     const emit = context.output()
     const { partition } = context
     const reference = references(context, keyOf, right.keys)
-    const send = (row: Row, [from, , to]: Referrer, { isOver }: Pick<Subscription, 'isOver'>): void => {
+    const encode = (key: unknown): string => left.keys.encode(key) || EMPTY_KEY
+    const send = (row: Row, [, , to]: Referrer, { from, isOver }: Pick<Subscription, 'from' | 'isOver'>): void => {
       if (to !== undefined)
         emit(new Row(right.keys.decode(to), { from, partition, isOver } satisfies Subscription, row))
     }
     const rows = new EmittedRows<Referrer>(context, {
       table: left.table,
       store: left.emitted,
-      project({ key, value }, before) {
-        const own = [before?.[0] ?? (left.keys.encode(key) || EMPTY_KEY), version + digestOf(left, value)] as const
+      project(record, before) {
+        const { key, value } = record
+        // Results get the key of the last record. A key from the state can have another field order.
+        const from = record instanceof StoredRecord && before !== null ? before[0] : encode(key)
+        const own = [from, version + digestOf(left, value)] as const
         const to = reference(value)
         return to === null ? own : [...own, right.keys.encode(to.key)]
       },
       replace(row, before, after) {
-        if (before !== null && before[2] !== after?.[2]) send(row, before, { isOver: true })
-        if (after !== null) send(row, after, { isOver: false })
+        // An adopted row has subscribed with the key of its record, which need not be the recorded one.
+        if (before !== null)
+          for (const from of new Set([before[0], encode(row.key)]))
+            if (from !== after?.[0] || before[2] !== after[2]) send(row, before, { from, isOver: true })
+        if (after !== null) send(row, after, { from: after[0], isOver: false })
       },
-      corrected: (row) => context.receiver(name)(row, 1),
+      corrected: (row, [from]) => context.receiver(name)(new Row(left.keys.decode(from), row.value, row), 1),
     })
     return (row) => rows.receive(row)
   }

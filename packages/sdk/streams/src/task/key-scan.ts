@@ -1,6 +1,6 @@
 import type { FormatContext } from '@millrace/client'
 import type { Job } from './jobs.ts'
-import type { KeyCodec } from './keys.ts'
+import { type KeyCodec, withFieldOrder } from './keys.ts'
 
 /** The first `limit` keys between two bounds in byte order, or with `reverse` the last ones. */
 export interface ScanRange {
@@ -16,6 +16,8 @@ export interface KeyScanDeps<K> {
   readonly keys: KeyCodec<K>
   readonly context: FormatContext
   readonly pageSize: number
+  /** `each` returns object keys with the field order of this one. */
+  readonly sample?: unknown
   readonly read: (range: ScanRange) => KeyPage | Promise<KeyPage>
   /** Returns the keys that have a value which the database may lack. */
   readonly uncommitted: () => readonly K[]
@@ -43,7 +45,7 @@ export class KeyScan<K> {
     for (let range: ScanRange = { limit }; ;) {
       const page = yield* this.read(range)
       for (const bytes of page) {
-        visit(keys.decode(bytes, context))
+        visit(withFieldOrder(keys.decode(bytes, context), this.deps.sample))
         yield
       }
       if (page.length < limit) return

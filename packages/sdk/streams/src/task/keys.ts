@@ -80,6 +80,14 @@ export function withSortedFields<K>(key: K): K {
   return Object.fromEntries(fields.sort(([a], [b]) => (a < b ? -1 : 1))) as K
 }
 
+/** Returns the same JSON key with its fields in the order of a sample. Fields that the sample lacks come last. */
+export function withFieldOrder<K>(key: K, sample: unknown): K {
+  if (typeof key !== 'object' || key === null || typeof sample !== 'object' || sample === null) return key
+  if (Array.isArray(key)) return key.map((part: unknown, at) => withFieldOrder(part, Reflect.get(sample, at))) as K
+  const fields = Object.entries({ ...sample, ...key }).filter(([name]) => Object.hasOwn(key, name))
+  return Object.fromEntries(fields.map(([name, part]) => [name, withFieldOrder(part, Reflect.get(sample, name))])) as K
+}
+
 /** Writes equal keys as equal bytes. */
 export function sortedFormat<K>(format: Format<K>): Format<K> {
   return {

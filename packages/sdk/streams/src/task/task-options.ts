@@ -67,6 +67,8 @@ export interface TaskOptions {
   readonly writers: Readonly<Record<string, readonly string[]>>
   /** As in `Topology`. */
   readonly hasSortedKeys?: boolean | undefined
+  /** A key of each table as its topic has it. Stored keys have sorted fields, and a scan gives them this order back. */
+  readonly sampleKeys?: ReadonlyMap<string, unknown>
   /** Whether a crash can come after results and state were written, and before the offsets. Then the records are processed again. */
   readonly mayRepeat?: boolean
   /** By step: `gracePeriods` of its context. */

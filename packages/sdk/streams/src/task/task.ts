@@ -294,12 +294,13 @@ export class Task {
     return receive
   }
 
-  private scan<K>(name: string, { host, pageSize = 256 }: TaskOptions): KeyScan<K> {
+  private scan<K>(name: string, { host, pageSize = 256, sampleKeys }: TaskOptions): KeyScan<K> {
     const store = this.store(name) as TaskStore<K, unknown>
     return new KeyScan({
       keys: store.spec.keys,
       context: store.context.key,
       pageSize,
+      sample: sampleKeys?.get(name),
       read: (range) => host.keys(name, range),
       uncommitted: () => store.uncommittedKeys(),
     })
