@@ -95,7 +95,8 @@ function defaultStartOffset({ topology, logs, position, added = [], committed }:
   const { begins: storeStarts = {}, changelogs, topicIds } = position
   const hasLocalState = changelogs[store.name] !== undefined
   const topic = changelogTopic(topology.name, store)
-  const isAdded = added.includes(store.name)
+  // A release that does not know the record of emitted rows has made it stale.
+  const isAdded = added.includes(store.name) || (store.owner !== undefined && committed === 'own')
   // The topic of a new table may have been read before.
   if (isAdded && store.topic !== undefined) return FROM_SOURCE_TOPIC
   // The commit was made by an earlier version of this library.
