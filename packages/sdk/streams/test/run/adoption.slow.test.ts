@@ -52,7 +52,7 @@ const SHOP = {
 
 function pricedLines({ isFromStream = false, isJoined = true, hidden = '' }): App {
   const app = streams('app')
-  const formats = { key: json(), value: text }
+  const formats = { key: json<object>(), value: text }
   const lines = isFromStream ? app.stream('lines', formats).toTable('all') : app.table('lines', formats)
   const prices = app.table('prices', { value: text })
   const shown = lines.filter((product) => product !== hidden)
