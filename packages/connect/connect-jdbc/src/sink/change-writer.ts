@@ -10,7 +10,7 @@ import {
 } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import type { SinkSettings } from './sink-config.ts'
-import { isPartial, rowKey, mergeRows, type Row } from './table-batch.ts'
+import { isPartial, rowKey, mergeRows, overwrites, type Row } from './table-batch.ts'
 import type { RowChange, WriteOrder } from './write-order.ts'
 
 /** What a record does to its table, ready for the database. */
@@ -137,7 +137,10 @@ export class ChangeWriter {
       this.waiting.delete(name)
       const error = await this.tryWrite([earlier])
       if (error === null || given.operation === 'truncate') continue
-      if (names.includes(name)) change = supersede(earlier, change)
+      // Without a conflict, one of the earlier values may be invalid, so none may become part of the later change.
+      const canReplace =
+        this.database.isRowConflict(error) || given.operation === 'delete' || overwrites(given.row, earlier.row)
+      if (names.includes(name) && canReplace) change = supersede(earlier, change)
       else await this.options.reject(earlier.record, error)
     }
     return change

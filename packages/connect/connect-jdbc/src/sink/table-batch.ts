@@ -135,7 +135,7 @@ function keyText(value: SqlValue | undefined): string {
 }
 
 /** Whether nothing of the earlier row remains, so that it makes no difference whether the database would reject it. */
-function overwrites(later: Row, earlier: Row): boolean {
+export function overwrites(later: Row, earlier: Row): boolean {
   if (earlier.columns === later.columns && !isPartial(later)) return true
   const { columns } = withoutUndefined(later)
   return withoutUndefined(earlier).columns.every((column) => columns.includes(column))

@@ -37,6 +37,18 @@ export function describeBatches(open: () => Promise<TestDatabase>, seeds: number
     return rows
   }
 
+  it('an invalid record for a missing row does not take the next record of that row with it', async () => {
+    await database.query(
+      'CREATE TABLE spoiled (id INTEGER PRIMARY KEY, n INTEGER NOT NULL DEFAULT 0, body VARCHAR(40))',
+    )
+    await using run = await start()
+    await run.put(
+      [{ n: null, body: UNAVAILABLE }, { body: 'valid' }].map((value) => keyed('spoiled', 1, { schema: null, value })),
+    )
+    expect(run.rejected.map(({ record }) => record.offset)).toEqual([0])
+    expect(await takeRows('spoiled')).toEqual([{ id: '1', n: '0', body: 'valid' }])
+  })
+
   describe.each(batchSeeds(seeds))('any batches and restarts (seed %i)', (seed) => {
     it('give the same tables under foreign keys and unique indexes', async () => {
       const draw = drawOf(seed)
