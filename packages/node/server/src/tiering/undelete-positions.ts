@@ -8,7 +8,7 @@ import {
   type ShareState,
   TransactionStatus,
 } from '@millrace/broker'
-import { decodeGroupRecord, type RestoredOffset } from '@millrace/groups'
+import { decodeWithHeaders, type RestoredOffset } from '@millrace/groups'
 import {
   baseOffset,
   isControl,
@@ -60,8 +60,8 @@ export class OffsetReplay implements Replay {
 
   add(batch: Uint8Array, { isAfterPoint }: { readonly isAfterPoint: boolean }): void {
     if (isControl(batch, 0)) return this.endTransaction(batch)
-    for (const { key, value } of readRecords(batch, 0)) {
-      const record = key && decodeGroupRecord(key, value)
+    for (const { key, value, headers } of readRecords(batch, 0)) {
+      const record = key && decodeWithHeaders({ key, value, headers })
       if (record?.name !== 'offsetCommit') continue
       const { groupId, topic, partition } = record.key
       const topicId = this.topics.get(topic)
