@@ -74,6 +74,36 @@ describe('a topic that "topic delete" has deleted', () => {
     await haveSeen(['a', 'b'])
   })
 
+  it('does not come back without its schedule if that name was used again', async () => {
+    const { client } = await start()
+    const { admin } = client
+    await client.producer().send({ topic: 'orders', value: 'scheduled', deliverAfter: '10m' })
+    await admin.backUpAndDeleteTopic('orders')
+    await admin.createTopic({ name: '__scheduled.orders' })
+    await expect(admin.undeleteTopic('orders')).rejects.toThrow('__scheduled.orders was created again')
+    await admin.deleteTopic('__scheduled.orders')
+    expect(await admin.undeleteTopic('orders')).toMatchObject({ companions: ['__scheduled.orders'] })
+  })
+
+  it('needs only the restore points next to its deletion to be intact', async () => {
+    const site = new Site()
+    const cluster = await start({}, site)
+    const { admin } = cluster.client
+    await send(cluster, 'a')
+    await admin.backUpAndDeleteTopic('orders')
+    for (const _ of [1, 2, 3]) await admin.backUpCluster()
+    const [last = '', successor = '', later = ''] = site.files('points/*.point').slice(-4)
+    writeFileSync(later, 'x')
+    for (const file of [last, successor]) {
+      const bytes = readFileSync(file)
+      writeFileSync(file, 'x')
+      await expect(admin.undeleteTopic('orders')).rejects.toThrow('is damaged')
+      writeFileSync(file, bytes)
+    }
+    expect(await admin.undeleteTopic('orders')).toMatchObject({ isComplete: true })
+    expect(await valuesOf(cluster, 'orders')).toEqual(['a'])
+  })
+
   it('needs only the permission to delete it, whereas an undelete needs that to alter the cluster', async () => {
     const cluster = await start({
       properties: { ...AUTHORIZER, 'allow.everyone.if.no.acl.found': 'true' },
@@ -195,15 +225,20 @@ describe('a topic that another client has deleted', () => {
     const cluster = await start()
     const { admin } = cluster.client
     await send(cluster, 'old')
+    await admin.groups.alterOffsets('billing', [{ ...ORDERS, offset: 0 }])
     await admin.backUpCluster()
     await admin.deleteTopic('orders')
     await admin.createTopic({ name: 'orders' })
+    for (const group of ['billing', 'newcomer']) await admin.groups.alterOffsets(group, [{ ...ORDERS, offset: 5 }])
     await admin.backUpCluster()
     const { stderr } = await topic(cluster, 'undelete', 'orders')
     expect(stderr).toContain('was created again')
     for (const [, command = ''] of stderr.matchAll(/"millrace topic (.*?)"/g))
       expect(await topic(cluster, ...command.split(' '))).toMatchObject({ code: 0 })
     expect((await run(['consume', 'orders', '--until-end', ...connectTo(cluster)])).stdout).toContain('old')
+    const { groups } = impatient(cluster).admin
+    expect(await groups.offsets('billing')).toMatchObject([{ offset: 0 }])
+    expect(await groups.offsets('newcomer')).toEqual([])
   })
 })
 

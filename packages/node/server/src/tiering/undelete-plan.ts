@@ -1,4 +1,4 @@
-import { companionsOf, isInternalTopic, isoTime, type MillraceError } from '@millrace/base'
+import { companionsOf, deletedWith, isInternalTopic, isoTime, type MillraceError } from '@millrace/base'
 import {
   type ClusterImage,
   metadataLevel,
@@ -11,7 +11,7 @@ import {
   topicSourceRecord,
 } from '@millrace/metadata'
 import type { RestoreClusterRequest } from '@millrace/protocol'
-import type { RestorePoint } from '@millrace/tiering'
+import { damageIn, openPoint, type RestorePoint } from '@millrace/tiering'
 import { planTopics } from './restore-point-plan.ts'
 import { choosePoint, findDamage, readPoint, refusal, relatedPoints } from './restore-points.ts'
 import {
@@ -84,16 +84,29 @@ async function findSource(context: RestoreContext, { topic: name, atMs }: Restor
     if (id === present?.id || topicSource(point.image, id) !== null) return false
     return chosen === null || id === chosen.image.topicByName(name)?.id
   }
-  let successor: RestorePoint | null = null
+  // A text describes a damaged point. It matters only next to the deletion, where it may be the last with the topic.
+  let successor: RestorePoint | string | null = null
   for (const listed of points.toReversed()) {
-    const point = await readPoint(context, listed)
+    context.progress(`reading the restore point of ${isoTime(listed.takenMs)}`)
+    const point = await openPoint(bucket, listed).catch((error: unknown) => `${listed.key}: ${damageIn(error)}`)
+    if (typeof point === 'string') {
+      successor = point
+      continue
+    }
     const topic = point.image.topicByName(name)
     if (topic !== null && isWanted(topic, point)) {
       if (present !== null && begun === null) throw nameTaken(name, point)
+      if (typeof successor === 'string') break
+      if (begun === null) checkCompanionsFree(image, name, point)
       return { point, successor, topic }
     }
     successor = point
   }
+  if (typeof successor === 'string')
+    throw refusal(
+      `A restore point that the undelete of ${name} may need is damaged: ${successor}`,
+      'Recover the object from an older version. If there is none, move the point out of the bucket to go on without it.',
+    )
   if (begun !== null)
     throw refusal(`The restore point from which ${name} was being undeleted has expired.`, 'Delete the topic.')
   if (present !== null) throw notDeleted(name)
@@ -124,8 +137,20 @@ function nameTaken(name: string, { takenMs }: RestorePoint): MillraceError {
   const at = `--at ${isoTime(takenMs)}`
   return refusal(
     `Topic ${name} was created again after its deletion, perhaps automatically by a producer.`,
-    `To get the old topic back, stop the producers, run "millrace topic delete ${name}", and then "millrace topic undelete ${name} ${at}". To keep the new one, copy the old records beside it: millrace restore --topic ${name} --as ${name}-old ${at}`,
+    `To get the old topic back, stop its producers and consumers, run "millrace topic delete ${name}", and then "millrace topic undelete ${name} ${at}". To keep the new one, copy the old records beside it: millrace restore --topic ${name} --as ${name}-old ${at}`,
   )
+}
+
+/** The topic would otherwise come back without its scheduled records. */
+function checkCompanionsFree(image: ClusterImage, name: string, point: RestorePoint): void {
+  for (const companion of deletedWith(name)) {
+    const [saved, present] = [point.image.topicByName(companion), image.topicByName(companion)]
+    if (saved !== null && present !== null && saved.id !== present.id)
+      throw refusal(
+        `Topic ${companion} was created again, so the one that was deleted with ${name} cannot come back.`,
+        `Run "millrace topic delete ${companion}", and repeat the undelete.`,
+      )
+  }
 }
 
 /** The companions that were deleted too. An attempt that continues an earlier one has the same. */
