@@ -57,7 +57,7 @@ test.each([
 
 test('a declined schema deletion does not blame the registry', async () => {
   await using own = await createTestCluster({ registry: true, timeoutMs: 60_000 })
-  const line = ['schema', 'delete', 'orders-value', '--permanent', '--registry', String(own.registry)]
+  const line = ['schema', 'delete', 'orders-value', '--permanent', '--registry', own.registry]
   const { code, stderr } = await start(line, { stdin: input(['n\n']), terminal }).ended
   expect([code, stderr]).toEqual([1, expect.stringMatching(/never be decoded[^]*add --yes\.\n$/)])
 })

@@ -111,7 +111,11 @@ export class OtherCopies {
 
   private async query(side: Side, text: string): Promise<readonly TextRow[]> {
     const sql = await this.options.world.connect(side)
-    return sql.query<TextRow>(text).finally(() => sql.close())
+    try {
+      return await sql.query<TextRow>(text)
+    } finally {
+      await sql.close()
+    }
   }
 
   private async search(method: string, path: string, body?: object): Promise<unknown> {
