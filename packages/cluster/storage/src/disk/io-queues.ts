@@ -73,6 +73,7 @@ export class IoQueues<Request extends IoRequest> {
   /** The most bytes in flight since the last commit began. A call that begins just after it may still overtake it. */
   #commitLoadBytes = 0
   #isCommitUrgent = true
+  readonly #minShare = this.window.minBytes / 8
   #sharedThreads = MAX_THREADS - IO_CLASSES.length
 
   /** Whether `adapt` could change the window. */
@@ -92,7 +93,7 @@ export class IoQueues<Request extends IoRequest> {
 
   /** Returns how many of these bytes a class may have in flight. The window may grow if that is not all. */
   fit(ioClass: IoClass, bytes: number): number {
-    if (bytes < this.window.minBytes / 8) return bytes
+    if (bytes < this.#minShare) return bytes
     const share = this.#share(this.#queue(ioClass))
     if (bytes > share) this.window.markLimiting()
     return Math.min(bytes, share)
@@ -181,7 +182,7 @@ export class IoQueues<Request extends IoRequest> {
     if (own.weight === 0) return Infinity
     let weights = 0
     for (const queue of this.#list) if (queue === own || queue.calls + queue.waiting.length > 0) weights += queue.weight
-    const { bytes, minBytes } = this.window
-    return Math.floor(Math.max((bytes * own.weight) / weights, bytes - (this.#bytes - own.bytes), minBytes / 8))
+    const { bytes } = this.window
+    return Math.floor(Math.max((bytes * own.weight) / weights, bytes - (this.#bytes - own.bytes), this.#minShare))
   }
 }
