@@ -35,12 +35,15 @@ jobs:
           package-manager-cache: false
       - id: names
         run: |
+          : "${REGISTRY:?Set the repository variable IMAGE_REGISTRY to the host of the GitHub container registry.}"
           version=$(jq -r .version package.json)
           if [ "$GITHUB_REF_NAME" != "v$version" ]; then
             echo "::error::The tag is $GITHUB_REF_NAME, but package.json has $version. Make the tag with npm version."
             exit 1
           fi
-          printf '%s\n' "version=$version" "image=ghcr.io/${GITHUB_REPOSITORY,,}" >>"$GITHUB_OUTPUT"
+          printf '%s\n' "version=$version" "image=$REGISTRY/${GITHUB_REPOSITORY,,}" >>"$GITHUB_OUTPUT"
+        env:
+          REGISTRY: ${{ vars.IMAGE_REGISTRY }}
       - run: npm run release -- release --image "$IMAGE"
         env:
           IMAGE: ${{ steps.names.outputs.image }}
