@@ -3,6 +3,7 @@ import { fileURLToPath } from 'node:url'
 import { errorMessage, type Logger, type MemoryUsers } from '@millrace/base'
 import { basicWorld } from '@millrace/runtime/basic-world'
 import { type ChannelMessage, type ServiceLauncher, ServiceSupervisor } from '@millrace/server/services'
+import { writeMessage } from './message-pipe.ts'
 
 const MIB = 2 ** 20
 const HEAP_MIB = { min: 96, max: 2048 }
@@ -53,9 +54,10 @@ function launcher(memory: SharedMemory): ServiceLauncher {
         exited('out-of-memory', `it ran out of memory (its heap limit is ${heapMib} MiB)`)
       else exited('crashed', `it exited with ${signal ?? `code ${code}`}\n${output}`.trim())
     })
+    // A message that cannot be sent needs no handling, because the exit of the process is reported.
+    const input = child.stdin?.on('error', () => {})
     return {
-      // A message that cannot be sent needs no handling, because the exit of the process is reported.
-      send: (sent) => void (child.connected && child.send(sent, () => {})),
+      send: (sent) => void (input?.writable === true && writeMessage(input, sent)),
       kill: () => void (child.pid !== undefined && child.kill('SIGKILL')),
     }
   }
@@ -71,6 +73,6 @@ function forkServices(memory: SharedMemory, heapMib: number): ChildProcess {
     ],
     env: { ...process.env, UV_THREADPOOL_SIZE: '4', SERVICE_PROCESS_OPTIONS: JSON.stringify(options) },
     serialization: 'advanced',
-    stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+    stdio: ['pipe', 'ignore', 'pipe', 'ipc'],
   })
 }

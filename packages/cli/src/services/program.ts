@@ -5,6 +5,7 @@ import { basicWorld } from '@millrace/runtime/basic-world'
 import { Channel, type ChannelMessage, NODE_SERVICES, runServices } from '@millrace/server/services'
 import { fitInto } from '../memory.ts'
 import type { ServiceProcessOptions } from './launch.ts'
+import { readMessages } from './message-pipe.ts'
 
 /** The services have loaded their code after this time. */
 const LOADED_AFTER_MS = 2_000
@@ -37,7 +38,7 @@ export function runServiceProcess(): void {
     ...NODE_SERVICES,
     'development console': async (...args) => (await import('./dev-console.ts')).startDevConsole(...args),
   })
-  process.on('message', (message) => channel.receive(message as ChannelMessage))
+  readMessages(process.stdin, (message) => channel.receive(message as ChannelMessage))
 }
 
 /** When a container runs out of memory, the OOM killer should choose a query, then this process, then the node. */

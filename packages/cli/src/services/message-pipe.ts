@@ -1,0 +1,34 @@
+// Messages over a pipe, each with its length in front. Node's IPC channel leaves a serialized message to the garbage
+// collector, so a node that relayed a search through it would pause for a full collection every 20 MB.
+import type { Readable, Writable } from 'node:stream'
+import { deserialize, serialize } from 'node:v8'
+
+const LENGTH_BYTES = 4
+
+/** Copies the message at once, and frees the copy as soon as it is written. */
+export function writeMessage(pipe: Writable, message: unknown): void {
+  const body = serialize(message)
+  const length = Buffer.allocUnsafe(LENGTH_BYTES)
+  length.writeUInt32BE(body.length)
+  pipe.cork()
+  pipe.write(length)
+  pipe.write(body, (error) => void (error ?? body.buffer.transfer(0)))
+  pipe.uncork()
+}
+
+export function readMessages(pipe: Readable, receive: (message: unknown) => void): void {
+  const length = Buffer.alloc(LENGTH_BYTES)
+  let target = length
+  let filled = 0
+  pipe.on('data', (chunk: Buffer) => {
+    for (let at = 0; at < chunk.length;) {
+      const copied = chunk.copy(target, filled, at)
+      at += copied
+      filled += copied
+      if (filled < target.length) return
+      if (target !== length) receive(deserialize(target))
+      target = target === length ? Buffer.allocUnsafeSlow(length.readUInt32BE()) : length
+      filled = 0
+    }
+  })
+}
