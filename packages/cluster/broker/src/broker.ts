@@ -17,6 +17,7 @@ import { failFastDisk } from './directories/fail-fast-disk.ts'
 import { LogDirectories } from './directories/log-directories.ts'
 import { DiskMoves } from './disk-moves/disk-moves.ts'
 import type { BrokerEnv } from './env.ts'
+import { EventLoopLag } from './event-loop-lag.ts'
 import { IgnoredSettings } from './ignored-settings.ts'
 import type { BrokerInspection } from './inspection.ts'
 import { LagService } from './lag/lag-service.ts'
@@ -145,7 +146,8 @@ class BrokerNode implements Broker, BrokerInspection {
     const heartbeatSoon = (): void => membership.heartbeatSoon()
     const disks = (this.disks = new Disks(env, { directories, clock, heartbeatSoon }))
     const ticks = new ReplicaTicks(config, clock.monotonicUs())
-    const tasks = new PeriodicTasks(env, { clock, directories, membership, slots, ticks })
+    const lag = new EventLoopLag(host, counters)
+    const tasks = new PeriodicTasks(env, { clock, directories, lag, membership, slots, ticks })
     const expediteRetention = (): void => tasks.expediteRetention()
     this.fullDirectories = new FullDirectories({ world, image, directories, slots, expediteRetention, heartbeatSoon })
     const tiering = (this.tiering = createTiering({ world, config, clock, membership, slots, directories }))
@@ -163,6 +165,7 @@ class BrokerNode implements Broker, BrokerInspection {
     const replicaDeps: ReplicaDeps = {
       world,
       brokerId: config.nodeId,
+      flushMode: config.flushMode,
       counters,
       partitionLogger,
       membership,
@@ -221,6 +224,7 @@ class BrokerNode implements Broker, BrokerInspection {
       shareOffsets: new CurrentShareOffsets({ world, config, membership, slots, shareStates }),
       producerIds,
       failures: membership.failures,
+      load: { lag, counters, disks: directories.list.map(({ logs }) => logs) },
       remoteSizes: (replica) => computeRemoteSizes(replica, tiering),
     }
   }

@@ -7,6 +7,7 @@ import type { Membership } from './controller-link/membership.ts'
 import { SteadyTime } from './coordinators/runtime/steady-time.ts'
 import type { LogDirectories } from './directories/log-directories.ts'
 import type { BrokerEnv } from './env.ts'
+import type { EventLoopLag } from './event-loop-lag.ts'
 import type { ReplicaSlots } from './replicas/replica-slots.ts'
 import type { ReplicaTicks } from './replicas/replica-ticks.ts'
 import { brokerProperties } from './replicas/topic-settings.ts'
@@ -21,12 +22,11 @@ const MIN_COMPACTION_INTERVAL_MS = 100
 /** A longer compaction interval is read again after this time, because it may have been shortened. */
 const COMPACTION_RECHECK_US = 15_000_000
 const TICKS_PER_DISK_CHECK = 10
-/** A tick that is later than this is treated as a stall of the event loop. */
-const STALL_US = 20_000
 
 interface PeriodicTasksDeps {
   readonly clock: TrustedClock
   readonly directories: LogDirectories
+  readonly lag: EventLoopLag
   readonly membership: Membership
   readonly slots: ReplicaSlots
   readonly ticks: ReplicaTicks
@@ -39,7 +39,7 @@ export interface TickEvents {
   tenthTick(): void
 }
 
-/** What a broker does at intervals: ticks of the replicas, retention, compaction, checkpoints, expiry of producers. Measures stalls of the event loop. */
+/** What a broker does at intervals: ticks of the replicas, retention, compaction, checkpoints, expiry of producers. */
 export class PeriodicTasks {
   private readonly env: BrokerEnv
   private readonly deps: PeriodicTasksDeps
@@ -48,7 +48,6 @@ export class PeriodicTasks {
   private readonly longTransactions: LongTransactions
   /** A producer's age must never jump, not even when a step of the clock is accepted. */
   private producerTime: SteadyTime | null = null
-  private lastTickUs = 0
   private ticks = 0
 
   constructor(env: BrokerEnv, deps: PeriodicTasksDeps) {
@@ -58,7 +57,7 @@ export class PeriodicTasks {
   }
 
   startTicks(events: TickEvents): void {
-    this.lastTickUs = this.env.world.clock.monotonicUs()
+    this.deps.lag.ticked(this.env.world.clock.monotonicUs(), this.deps.ticks.intervalUs)
     this.every(
       'tick',
       () => this.deps.ticks.intervalUs,
@@ -106,22 +105,11 @@ export class PeriodicTasks {
 
   private tick(events: TickEvents): void {
     const now = this.env.world.clock.monotonicUs()
-    this.measureStall(now)
+    this.deps.lag.ticked(now, this.deps.ticks.intervalUs)
     this.ticks++
     this.deps.ticks.tick(now)
     if (this.ticks % TICKS_PER_DISK_CHECK === 0) events.tenthTick()
     events.ticked()
-  }
-
-  private measureStall(now: number): void {
-    const { counters } = this.env
-    const { ticks } = this.deps
-    const lateUs = now - this.lastTickUs - ticks.intervalUs
-    this.lastTickUs = now
-    if (lateUs < STALL_US) return
-    counters.stalls++
-    counters.stalledUs += lateUs
-    counters.worstStallUs = Math.max(counters.worstStallUs, lateUs)
   }
 
   private applyRetention(): void {

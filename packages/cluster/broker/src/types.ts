@@ -1,4 +1,4 @@
-import type { Address, Done, ErrorCode, IoError, Timer, Uuid, World } from '@millrace/base'
+import type { Address, Done, ErrorCode, Histogram, IoError, Timer, Uuid, World } from '@millrace/base'
 import type { GroupRequest, GroupView, Reply } from '@millrace/groups'
 import { type ClusterImage, type PartitionImage, type TopicClosure } from '@millrace/metadata'
 import type { MirrorSource } from '@millrace/settings'
@@ -7,7 +7,7 @@ import type { AbortedRange } from '@millrace/tiering'
 import type { BatchOrigin, ProducerIdentity, ProducerView } from '@millrace/transactions'
 import type { BrokerFailures } from './controller-link/broker-failures.ts'
 import type { ProducerIdBlocks } from './controller-link/producer-id-blocks.ts'
-import type { AppendCallback } from './replicas/produce-queue.ts'
+import type { AppendCallback, AppendProgress } from './replicas/produce-queue.ts'
 import type { SharePartitions, ShareStates } from './share/types.ts'
 import type { ShareOffsets } from './lag/types.ts'
 import type { ProducedTransaction, ReplicaTransactions, Transactions } from './transactions/types.ts'
@@ -349,6 +349,14 @@ export interface Groups {
   views(): Iterable<GroupView>
 }
 
+/** The measurements of the event loop and the disks, which explain slow requests. */
+export interface BrokerLoad {
+  /** Estimates how much of a wait that ends now was caused by the lag of the event loop. */
+  readonly lag: { shareOf(fromUs: number, nowUs: number): number }
+  readonly counters: { readonly stalls: number; readonly stalledUs: number }
+  readonly disks: readonly { readonly path: string; readonly fsyncs: Histogram }[]
+}
+
 /** The components of a broker that the handlers of Kafka's protocol use. */
 export interface BrokerContext {
   readonly world: World
@@ -364,8 +372,9 @@ export interface BrokerContext {
   readonly sharePartitions: SharePartitions
   readonly producerIds: ProducerIdBlocks
   readonly failures: BrokerFailures
+  readonly load: BrokerLoad
   /** Null unless the replica's topic is tiered. */
   remoteSizes(replica: Replica): RemoteSizes | null
 }
 
-export type { AppendCallback, PartitionImage }
+export type { AppendCallback, AppendProgress, PartitionImage }

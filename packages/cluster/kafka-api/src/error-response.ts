@@ -60,3 +60,36 @@ function emptyValue({ kind, nullableSince, fields }: Type, version: number): unk
       return 0
   }
 }
+
+/** The fields of a struct that are error codes, or structs and arrays of structs that contain some. */
+type ErrorFields = readonly { readonly name: string; readonly nested: ErrorFields | null }[]
+
+const ERROR_FIELDS = new Map<Api, ErrorFields>()
+/** The other field with such a name, `topicConfigErrorCode`, does not mean that the request has failed. */
+const ERROR_NAMES: ReadonlySet<string> = new Set(['errorCode', 'partitionErrorCode', 'acknowledgeErrorCode'])
+
+/** Returns the first error code at any depth of a response, or NONE. */
+export function firstError(api: Api, response: unknown): ErrorCode {
+  let fields = ERROR_FIELDS.get(api)
+  if (fields === undefined) ERROR_FIELDS.set(api, (fields = errorFields(api.response.fields)))
+  return findError(fields, response)
+}
+
+function errorFields(fields: FieldMap): ErrorFields {
+  return Object.entries(fields).flatMap(([name, declared]): ErrorFields => {
+    if (ERROR_NAMES.has(name)) return [{ name, nested: null }]
+    const nested = errorFields((declared.kind === 'field' ? declared.type : declared).fields ?? {})
+    return nested.length === 0 ? [] : [{ name, nested }]
+  })
+}
+
+function findError(fields: ErrorFields, value: unknown): ErrorCode {
+  let error: ErrorCode = ErrorCode.NONE
+  if (Array.isArray(value)) for (const element of value) error ||= findError(fields, element)
+  else
+    for (const { name, nested } of fields) {
+      const field = (value as Readonly<Record<string, unknown>>)[name] ?? null
+      if (field !== null) error ||= nested === null ? (field as ErrorCode) : findError(nested, field)
+    }
+  return error
+}

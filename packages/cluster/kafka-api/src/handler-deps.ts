@@ -23,6 +23,7 @@ import type { ClientQuotas } from './quotas/client-quotas.ts'
 import type { ConnectionQuotas } from './quotas/connection-quotas.ts'
 import type { EffectiveSettings } from './settings/effective-settings.ts'
 import type { ShareSessionCache } from './share/share-session-cache.ts'
+import type { RecentActivity } from './traffic/recent-activity.ts'
 import type { Traffic } from './traffic/traffic.ts'
 import type { TimingWheel } from './timing-wheel.ts'
 
@@ -69,6 +70,7 @@ export interface SharedDeps extends FetchResources {
   readonly clientQuotas: ClientQuotas | null
   readonly connectionQuotas: ConnectionQuotas | null
   readonly traffic: Traffic
+  readonly activity: RecentActivity
   readonly shareSessions: ShareSessionCache
   /** Null if changes are not observed. */
   readonly changes: ChangeObserver | null

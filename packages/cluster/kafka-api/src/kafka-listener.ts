@@ -120,6 +120,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
       fetchSessions: shared.fetchSessions,
       shareSessions: shared.shareSessions,
       traffic: shared.traffic,
+      activity: shared.activity,
       changes: shared.changes,
       sourceClusterId: shared.sourceClusterId,
       isScheduleFull: shared.isScheduleFull,
@@ -223,6 +224,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     }
     this.handlerDeps.redirector.sweep(this.connections)
     this.handlerDeps.buffers.trim()
+    this.handlerDeps.activity.sample()
     if (this.requestBudget.hasTooManyWaiting) this.closeWaiting(now - LONG_WAIT_US)
     this.closeSilent(this.requestBudget.silent())
     if (this.responseBudget.used > this.responseBudget.limit) this.closeStalled(now)

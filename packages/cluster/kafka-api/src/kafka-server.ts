@@ -10,6 +10,7 @@ import { type KafkaListener, type ListenerDeps, ServingListener } from './kafka-
 import { ClientQuotas } from './quotas/client-quotas.ts'
 import { ConnectionQuotas } from './quotas/connection-quotas.ts'
 import { ShareSessionCache } from './share/share-session-cache.ts'
+import { RecentActivity } from './traffic/recent-activity.ts'
 import { Traffic } from './traffic/traffic.ts'
 import type { FetchResources, Restores, SharedDeps } from './handler-deps.ts'
 
@@ -21,6 +22,7 @@ export class KafkaServer {
   readonly clientQuotas: ClientQuotas
   readonly connectionQuotas: ConnectionQuotas
   readonly traffic: Traffic
+  readonly activity: RecentActivity
   /** Returns the id of the source cluster of mirror topics, if the node knows it. */
   sourceClusterId: () => string | null = () => null
   /** Returns whether a topic has too many scheduled records. */
@@ -42,6 +44,7 @@ export class KafkaServer {
     this.connectionQuotas = new ConnectionQuotas(broker)
     this.traffic = new Traffic(broker)
     const { clientQuotas, connectionQuotas, traffic } = this
+    this.activity = new RecentActivity(broker, traffic, clientQuotas)
     const changes = changed === null ? null : new ChangeObserver(broker, changed)
     const sourceClusterId = (): string | null => this.sourceClusterId()
     const shareSlots = Number(brokerConfigValue(broker.config.properties, 'group.share.max.share.sessions'))
@@ -53,6 +56,7 @@ export class KafkaServer {
       clientQuotas,
       connectionQuotas,
       traffic,
+      activity: this.activity,
       changes,
       sourceClusterId,
       isScheduleFull: (target) => this.isScheduleFull(target),

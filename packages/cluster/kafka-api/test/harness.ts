@@ -16,6 +16,7 @@ import { type ClientEnd, type TestWorld, testWorld } from '@millrace/sim-world'
 export interface Harness {
   readonly world: TestWorld
   readonly broker: FakeBroker
+  readonly server: KafkaServer
   readonly listener: KafkaListener
   connect(): TestClient
 }
@@ -51,7 +52,7 @@ export function harness(options: HarnessOptions = {}): Harness {
   })
   world.time.turn()
   assert.ok(started)
-  return { world, broker, listener, connect: () => new TestClient(world, world.streams.open()) }
+  return { world, broker, server, listener, connect: () => new TestClient(world, world.streams.open()) }
 }
 
 export interface Answer<R> {

@@ -1,3 +1,4 @@
+import { performance } from 'node:perf_hooks'
 import { RateLimitedLog } from '@millrace/base'
 import type { Clock, FatalCode, Logger, World } from '@millrace/base'
 import { SystemClock } from './clock.ts'
@@ -54,8 +55,14 @@ export function productionWorld(options: ProductionOptions = {}): World {
     raftStore: new LevelStoreFactory({ timers, log: own }),
     compute: new NodeCompute(),
     log,
+    processTimes,
     fatal: fatalExit(clock, own, options.exit ?? process.exit),
   }
+}
+
+function processTimes(): { readonly cpuMs: number; readonly busyMs: number } {
+  const { user, system } = process.cpuUsage()
+  return { cpuMs: Math.round((user + system) / 1000), busyMs: Math.round(performance.eventLoopUtilization().active) }
 }
 
 /** Logs a fatal error and exits. The exit code indicates the kind of error to a supervisor. */

@@ -1,4 +1,4 @@
-import type { Disk, Done, IoError, Steps, Uuid } from '@millrace/base'
+import type { Disk, Done, Histogram, IoError, Steps, Uuid } from '@millrace/base'
 import type { TimestampHit } from '@millrace/records'
 
 export type { BatchVerdict, TimestampHit } from '@millrace/records'
@@ -322,6 +322,8 @@ export interface LogDirectory {
   readonly compaction: CompactionCounts
   /** The writes of the journal since the directory was opened; null without a journal. */
   readonly journalWrites: number | null
+  /** The durations of the journal's writes, and of the syncs of large appends. */
+  readonly fsyncs: Histogram
   /** Writes the checkpoints: recovery points, high watermarks, log starts and compacted ends. */
   checkpoint(done: Done<void>): void
   /** Syncs, checkpoints, and writes the clean-shutdown marker. */

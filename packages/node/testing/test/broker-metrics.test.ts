@@ -128,3 +128,17 @@ it('nodes count the records of share groups by what happened to them', async () 
   await running
   await expect.poll(read).toMatchObject({ partitions: 0 })
 })
+
+it.each([
+  ['MESSAGE_TOO_LARGE', { 'max.message.bytes': '1000' }],
+  ['INVALID_RECORD', { 'cleanup.policy': 'compact' }],
+])('nodes count a batch that fails with %s', async (error, configs) => {
+  await using cluster = await createTestCluster({ http: true, topics: { orders: { configs } } })
+  await expect(cluster.send('orders', [{ value: 'x'.repeat(5_000) }])).rejects.toThrow('orders')
+  expect(await counted(cluster.http, 'refused_appends')).toEqual([1])
+  const samples = parseExposition(await (await fetch(`${cluster.http[0]}/metrics`)).text())
+  expect(samples.filter(({ labels }) => labels['error'] === error)).toMatchObject([
+    { name: 'millrace_request_errors_total', labels: { api: 'Produce' }, value: 1 },
+    { name: 'millrace_traffic_rejected_batches_total', labels: { topic: 'orders' }, value: 1 },
+  ])
+})

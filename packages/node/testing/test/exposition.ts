@@ -28,7 +28,7 @@ export function parseExposition(text: string): Sample[] {
       continue
     }
     const sample = parseSample(line)
-    const suffixes = family.type === 'summary' ? ['_sum', '_count'] : ['']
+    const suffixes = { summary: ['_sum', '_count'], histogram: ['_bucket', '_sum', '_count'] }[family.type] ?? ['']
     if (!suffixes.some((suffix) => family.name + suffix === sample.name))
       throw new Error(`${line}: does not belong to the metric ${family.name}`)
     const key = line.slice(0, line.lastIndexOf(' '))

@@ -23,6 +23,8 @@ overrideLimits({
   metadataHistoryBytes: 128 * KIB,
   raftStoreBufferBytes: 64 * KIB,
   trafficClients: 40,
+  trafficClientTopics: 40,
+  trafficRejections: 10,
   journalCheckpointUs: 10_000_000,
   producerExpiryIntervalUs: 2_000_000,
 })

@@ -1,6 +1,8 @@
 import { assert, ErrorCode, type Timer, type World } from '@millrace/base'
 import type { BatchOrigin, ProducerCheckResult } from '@millrace/transactions'
 import { isControl } from '@millrace/records'
+import type { PartitionInput } from '@millrace/replication'
+import type { FlushMode } from '@millrace/storage'
 import type { BrokerCounters } from '../metrics.ts'
 import type { PendingReplicas } from '../turn.ts'
 import type { ProducedBatches } from '../types.ts'
@@ -14,6 +16,7 @@ const MAX_WAIT_US = 30_000_000
 
 export interface LeaderAppendsDeps {
   readonly world: World
+  readonly flushMode: FlushMode
   readonly counters: BrokerCounters
   readonly responses: AppendResponses
   readonly pending: PendingReplicas
@@ -21,8 +24,10 @@ export interface LeaderAppendsDeps {
 
 /** With acks=1, NOT_LEADER_OR_FOLLOWER tells a client that its batch was not written. One that has waited for the high watermark may have been. */
 function withUnknownOutcome(callback: AppendCallback): AppendCallback {
-  return (error, ...result) =>
+  const wrapped: AppendCallback = (error, ...result) =>
     callback(error === ErrorCode.NOT_LEADER_OR_FOLLOWER ? ErrorCode.REQUEST_TIMED_OUT : error, ...result)
+  wrapped.progress = callback.progress
+  return wrapped
 }
 
 /**
@@ -161,6 +166,7 @@ export class LeaderAppends implements ProducedBatches {
     deps.counters.producedBatches += written.batches.length
     deps.counters.producedBytes += written.bytes
     queue.written(assignment, this.replica.logStart)
+    if (deps.flushMode === 'pagecache') queue.markStored(endOffset, deps.world.clock)
     if (queue.stagedCount > 0) replica.producers.keepStaged(queue.stagedBatches)
     this.drained(count)
     replica.appended(endOffset)
@@ -203,6 +209,12 @@ export class LeaderAppends implements ProducedBatches {
     if (this.queue.stagedCount > 0) this.failStaged(ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }
 
+  /** Sees each input before the state machine does, to measure what the produce requests wait for. */
+  observe(input: PartitionInput): void {
+    this.queue.acknowledging = input.kind === 'ack' ? input.from : -1
+    if (input.kind === 'durable') this.queue.markStored(input.endOffset, this.deps.world.clock)
+  }
+
   /** Completes the produce requests below the high watermark. */
   completeCommitted(): void {
     const { highWatermark, enoughReplicas } = this.replica.machine
@@ -212,12 +224,14 @@ export class LeaderAppends implements ProducedBatches {
 
   /** Fails all produce requests that are staged or wait for the high watermark. */
   failAll(error: ErrorCode): void {
+    this.deps.counters.refusedAppends += this.queue.stagedCount
     this.queue.failAll(error)
     this.replica.producers.dropStaged()
     this.drained()
   }
 
   private failStaged(error: ErrorCode): void {
+    this.deps.counters.refusedAppends += this.queue.stagedCount
     this.queue.failStaged(error)
     this.replica.producers.dropStaged()
     this.drained()

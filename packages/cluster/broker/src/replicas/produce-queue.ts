@@ -1,4 +1,4 @@
-import { assert, ErrorCode, LIMITS } from '@millrace/base'
+import { assert, type Clock, ErrorCode, LIMITS } from '@millrace/base'
 import {
   baseSequence,
   lastOffsetDelta,
@@ -56,12 +56,16 @@ export interface OffsetAssignment {
  * them. A change of leadership empties the queue, unless the same leader continues in the very next epoch.
  */
 export class ProduceQueue {
+  /** The follower whose acknowledgment the replica is handling, or -1. */
+  acknowledging = -1
   private readonly responses: AppendResponses
   private staged: StagedBatch[] = []
   private bytes = 0
   private waiters: Waiter[] = []
   /** Waiters before this index are completed. */
   private head = 0
+  /** The waiters up to this offset know that the leader's disk has their batches. */
+  private storedEnd = 0
 
   constructor(responses: AppendResponses) {
     this.responses = responses
@@ -90,6 +94,7 @@ export class ProduceQueue {
   stage(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback): void {
     this.staged.push({ batch, acks, callback, retries: null })
     this.bytes += batch.length
+    if (callback.progress !== undefined) callback.progress.unstored++
   }
 
   /** A retry of a batch that is staged: it gets the same response. */
@@ -130,6 +135,7 @@ export class ProduceQueue {
   written(assignment: OffsetAssignment, logStart: number): void {
     const { logAppendTimeMs } = assignment
     let baseOffset = assignment.baseOffset
+    this.storedEnd = Math.min(this.storedEnd, baseOffset)
     for (const { batch, acks, callback, retries } of this.staged.splice(0, assignment.count ?? Infinity)) {
       this.bytes -= batch.length
       const endOffset = nextOffset(batch, 0)
@@ -145,12 +151,27 @@ export class ProduceQueue {
     else if (acks === 1) this.responses.succeed(waiter, logStart)
   }
 
+  /** Notes in the progress of the waiters that the leader's disk has the batches below `endOffset`. */
+  markStored(endOffset: number, clock: Clock): void {
+    let nowUs = 0
+    for (let at = this.waiters.length - 1; at >= this.head; at--) {
+      const waiter = this.waiters[at] as Waiter
+      if (waiter.endOffset <= this.storedEnd) break
+      const { progress } = waiter.callback
+      if (waiter.endOffset > endOffset || progress === undefined) continue
+      progress.unstored--
+      progress.storedUs = nowUs ||= clock.monotonicUs()
+    }
+    this.storedEnd = Math.max(this.storedEnd, endOffset)
+  }
+
   /** Completes everything below the high watermark; with NOT_ENOUGH_REPLICAS_AFTER_APPEND if the ISR is smaller than `min.insync.replicas`. */
   completeUpTo(highWatermark: number, enoughReplicas: boolean, logStart: number): void {
     const error = enoughReplicas ? ErrorCode.NONE : ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND
     for (let waiter = this.waiters[this.head]; waiter !== undefined; waiter = this.waiters[this.head]) {
       if (waiter.endOffset > highWatermark) break
       this.head++
+      if (waiter.callback.progress !== undefined) waiter.callback.progress.lastFollower = this.acknowledging
       if (error === ErrorCode.NONE) this.responses.succeed(waiter, logStart)
       else this.responses.fail(waiter.callback, error)
     }
@@ -207,14 +228,29 @@ function isSame(one: Uint8Array, other: Uint8Array): boolean {
 }
 
 /** Receives the result of an append. `baseOffset`, `logStart` and `logAppendTimeMs` are -1 if they are unknown, and mostly after an error. */
-export type AppendCallback = (
+export type AppendCallback = ((
   error: ErrorCode,
   baseOffset: number,
   logStart: number,
   logAppendTimeMs: number,
   /** Explains the error, if the code alone doesn't. */
   message?: string,
-) => void
+) => void) & { progress?: AppendProgress | undefined }
+
+/**
+ * Tells the metrics what the batches of a request have waited for. All their callbacks share one such object, so it
+ * ends up with the times of the slowest batch. No decision depends on it.
+ */
+export interface AppendProgress {
+  /** When the transaction coordinator last answered for a batch; 0 without a transaction. */
+  verifiedUs: number
+  /** The number of batches that wait for the leader's disk. */
+  unstored: number
+  /** When the leader's disk last finished a batch. */
+  storedUs: number
+  /** The follower whose acknowledgment committed the last batch, or -1 if something else did. */
+  lastFollower: number
+}
 
 interface Appended {
   readonly callback: AppendCallback

@@ -279,6 +279,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     if (this.endError !== ErrorCode.NONE) return
     if (this.dueTicks === 0) this.deps.ticks.wake(this)
     this.dueTicks = BUSY_TICKS
+    this.produced.observe(input)
     this.applyOutput(this.machine.step(input))
   }
 

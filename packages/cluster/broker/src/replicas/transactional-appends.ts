@@ -1,6 +1,7 @@
 import { ErrorCode, type World } from '@millrace/base'
 import { encodeMarker, producerEpoch, producerId } from '@millrace/records'
 import type { ProducerIdentity } from '@millrace/transactions'
+import type { BrokerCounters } from '../metrics.ts'
 import type { TransactionVerifier } from '../transactions/transaction-verifier.ts'
 import type {
   CoordinatedTransactions,
@@ -14,6 +15,7 @@ import type { ReplicaState } from './replica-state.ts'
 
 export interface TransactionalAppendsDeps {
   readonly world: World
+  readonly counters: BrokerCounters
   readonly responses: AppendResponses
   /** Asks the coordinator whether a partition belongs to a transaction, and adds it if the client leaves that to the broker. */
   readonly verifier: TransactionVerifier
@@ -60,7 +62,9 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
     const client = transaction.isSerial === true ? 'serial' : 'client'
     const origin = transaction.raisesEpoch ? 'transaction' : client
     this.confirm(producer, transaction, (error) => {
+      if (callback.progress !== undefined) callback.progress.verifiedUs = this.deps.world.clock.monotonicUs()
       if (error === ErrorCode.NONE) return this.appends.append(batch, acks, callback, origin)
+      this.deps.counters.refusedAppends++
       this.replica.producers.refused(batch)
       this.deps.responses.fail(callback, error)
     })

@@ -20,6 +20,7 @@ import { BatchValidator, type Defer } from '../produce/batch-validator.ts'
 import { ProducePartition } from '../produce/produce-partition.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
 import { Deadline } from '../timing-wheel.ts'
+import { WriteTimes } from '../traffic/write-times.ts'
 
 /** The client id of Kafka's own tools, which may write to internal topics. */
 const ADMIN_CLIENT = '__admin_client'
@@ -82,6 +83,7 @@ interface ProduceTopic {
 class PendingProduce extends Deadline {
   private readonly deps: HandlerDeps
   private readonly exchange: Exchange<ProduceResponse>
+  private readonly times: WriteTimes
   private readonly acks: number
   private readonly timeoutMs: number
   private readonly transactionalId: string | null
@@ -94,13 +96,13 @@ class PendingProduce extends Deadline {
   private incomplete = 0
   /** The replicas that have received batches, until these are known to be written. */
   private replicas: readonly (Replica | null)[] = []
-  private appendedUs = 0
   private isLate = false
 
   constructor(exchange: Exchange<ProduceResponse>, request: ProduceRequest, deps: HandlerDeps) {
     super()
     this.deps = deps
     this.exchange = exchange
+    this.times = exchange.write = new WriteTimes(deps.broker.world.clock.monotonicUs())
     this.acks = request.acks
     this.timeoutMs = Math.max(request.timeoutMs, request.acks === 1 ? MIN_ACKS_1_TIMEOUT_MS : 0)
     this.transactionalId = request.transactionalId
@@ -155,7 +157,7 @@ class PendingProduce extends Deadline {
       if (!this.isLate) this.whenWritten(() => this.markWaitingForFollowers())
       this.isLate = true
       const { broker, wheel } = this.deps
-      const remainingMs = this.timeoutMs - (broker.world.clock.monotonicUs() - this.appendedUs) / 1000
+      const remainingMs = this.timeoutMs - (broker.world.clock.monotonicUs() - this.times.submittedUs) / 1000
       if (remainingMs > 0) return wheel.add(this, remainingMs)
       for (const partition of this.partitions) {
         if (partition.completed) continue
@@ -205,6 +207,7 @@ class PendingProduce extends Deadline {
     this.replicas = this.partitions.map(({ replica }) => replica)
     for (const partition of this.partitions) {
       const { batch, replica } = partition
+      this.exchange.topic ??= replica?.topic ?? null
       partition.release()
       this.incomplete++
       if (batch === null) this.complete(partition)
@@ -212,8 +215,8 @@ class PendingProduce extends Deadline {
     }
     // The batches of a transaction may wait for its coordinator before they are staged.
     if (this.transactionalId === null && isRecyclable(frame)) this.recycleIfWritten(frame)
+    this.times.submittedUs = this.deps.broker.world.clock.monotonicUs()
     if (acks !== 0) {
-      this.appendedUs = this.deps.broker.world.clock.monotonicUs()
       this.deps.wheel.add(this, Math.min(FAST_PATH_MS, this.timeoutMs))
       this.exchange.onDisconnect = () => this.cancel()
     }
@@ -248,6 +251,7 @@ class PendingProduce extends Deadline {
   private submit(replica: Replica, batch: Uint8Array, callback: AppendCallback): void {
     const { transactionalId } = this
     const acks = this.acks as 0 | 1 | -1
+    callback.progress = this.times
     const isSerial = isFromKafkajs(this.exchange, batch)
     if (transactionalId === null || !isTransactional(batch, 0)) {
       replica.produced.append(batch, acks, callback, isSerial ? 'serial' : 'client')
@@ -273,8 +277,9 @@ class PendingProduce extends Deadline {
         partition.logAppendTimeMs = logAppendTimeMs
       }
       try {
-        if (this.acks === 0 && error !== ErrorCode.NONE) this.closeOnError()
-        else this.complete(partition)
+        if (this.acks !== 0 || error === ErrorCode.NONE) return this.complete(partition)
+        this.deps.traffic.rejected(this.exchange, partition)
+        this.closeOnError()
       } catch (failure) {
         this.exchange.connection.failed(failure)
       }
@@ -283,6 +288,7 @@ class PendingProduce extends Deadline {
 
   private complete(partition: ProducePartition): void {
     partition.completed = true
+    if (partition.error !== ErrorCode.NONE) this.deps.traffic.rejected(this.exchange, partition)
     if (partition.error === ErrorCode.NOT_LEADER_OR_FOLLOWER) this.setCurrentLeader(partition)
     // Clients treat an error that their version does not know as fatal.
     if (partition.error === ErrorCode.INVALID_TXN_STATE && this.exchange.version >= TRANSACTION_ABORTABLE_SINCE)

@@ -79,6 +79,8 @@ function startFetch(exchange: Exchange<FetchResponse>, request: FetchRequest, de
   exchange.onDisconnect = abort
   context.started({
     interrupt() {
+      // It has waited for records until now, which does not make it a slow request.
+      exchange.startUs = deps.broker.world.clock.monotonicUs()
       abort()
       connection.guard(() => exchange.respondParts(errorResponse(exchange, ErrorCode.INVALID_FETCH_SESSION_EPOCH)))
     },
@@ -195,10 +197,12 @@ function rejectReplica(exchange: Exchange<FetchResponse>, request: FetchRequest)
 }
 
 function errorResponse(
-  { version, correlationId }: Exchange<FetchResponse>,
+  exchange: Exchange<FetchResponse>,
   error: ErrorCode,
   topics: readonly FetchedTopic[] = [],
 ): Uint8Array[] {
+  const { version, correlationId } = exchange
+  exchange.error = error
   return encodeFetchResponse({
     version,
     correlationId,

@@ -1,10 +1,8 @@
 import { LIMITS } from '@millrace/base'
+import { MAX_MUTE_MS } from '../quotas/quota-windows.ts'
 import { Deadline } from '../timing-wheel.ts'
 import type { PendingRequests, ListenerResources } from './pending-requests.ts'
 import type { BudgetWaiter } from './request-budget.ts'
-
-/** A tiny quota can require a throttle time of days, during which a disconnect would go unnoticed. */
-const MAX_MUTE_MS = 300_000
 
 /**
  * Why a connection does not start its next request. Whatever releases a hold makes the connection advance.

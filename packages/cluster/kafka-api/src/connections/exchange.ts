@@ -1,4 +1,4 @@
-import { truncateText, type ErrorCode } from '@millrace/base'
+import { ErrorCode, truncateText } from '@millrace/base'
 import {
   encodeResponse,
   type Api,
@@ -8,8 +8,10 @@ import {
 } from '@millrace/protocol'
 import { decode, encodeToBytes } from '@millrace/codec'
 import type { Caller } from '@millrace/security'
+import { firstError } from '../error-response.ts'
 import type { ClientUsage } from '../quotas/client-usage.ts'
 import type { ClientTraffic } from '../traffic/counts.ts'
+import type { WriteTimes } from '../traffic/write-times.ts'
 
 const NO_BYTES = new Uint8Array(0)
 const PRODUCE = 0
@@ -132,6 +134,12 @@ export class Exchange<Response = unknown> {
   throttleTimeMs = 0
   /** When the request arrived, or when a fetch stopped waiting for records. */
   startUs: number
+  /** The first error of the response. A handler that calls `respondParts` sets it itself. */
+  error: ErrorCode = ErrorCode.NONE
+  /** The first topic whose records the request writes or reads, for the log. */
+  topic: string | null = null
+  /** Null unless this is a produce request. */
+  write: WriteTimes | null = null
   private frame: Uint8Array
   private readonly bodyStart: number
   private readonly bodyEnd: number
@@ -202,11 +210,12 @@ export class Exchange<Response = unknown> {
 
   /** Responds with a body that is already encoded in the version of the request. */
   respondBody(body: Uint8Array): void {
-    if (this.onResponse !== null) this.notifyObserver(decode(this.api.response, this.version, body))
+    const response = decode(this.api.response, this.version, body)
+    this.notifyObserver(response)
     if (this.finished) return
     this.throttle()
-    if (this.complete !== null || this.throttleTimeMs > 0)
-      return this.encode(decode(this.api.response, this.version, body))
+    if (this.complete !== null || this.throttleTimeMs > 0) return this.encode(response)
+    this.error = firstError(this.api, response)
     const flexible = this.api.flexible !== null && this.version >= this.api.flexible
     const header = Buffer.allocUnsafe(flexible ? FLEXIBLE_HEADER_BYTES : FLEXIBLE_HEADER_BYTES - 1)
     header.writeInt32BE(header.length - 4 + body.length, 0)
@@ -258,6 +267,8 @@ export class Exchange<Response = unknown> {
   private encode(response: Response): void {
     const { complete, throttleTimeMs } = this
     const whole = complete === null ? response : (complete(response as never) as Response)
+    // The handler of a produce request reports each error, because with acks=0 there is no response.
+    if (this.write === null) this.error = firstError(this.api, whole)
     const throttled = throttleTimeMs === 0 ? whole : { ...whole, throttleTimeMs }
     this.respondParts(encodeResponse(this.api, this.version, this.correlationId, throttled))
   }

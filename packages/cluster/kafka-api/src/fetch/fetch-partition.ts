@@ -48,6 +48,8 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   parts: readonly Uint8Array[] = NO_PARTS
   aborted: readonly AbortedRange[] = NONE_ABORTED
   bytes = 0
+  /** Some of the records were read from a file, because they are too old for the tail cache. */
+  isFromFile = false
   /** Bytes that can be read now, at most the requested limit. */
   availableBytes = 0
   /** The share of the response that this partition has got. */
@@ -174,6 +176,7 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
     this.parts = NO_PARTS
     this.aborted = NONE_ABORTED
     this.bytes = 0
+    this.isFromFile = false
     this.skipped = null
     this.nextOffset = this.offset
   }

@@ -205,6 +205,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
       const { currentLeaderEpoch, isolation } = partition.limits
       const limits = { maxBytes, currentLeaderEpoch, isolation, memory }
       const slice = (partition.replica as Replica).read(partition.nextOffset, limits, later)
+      partition.isFromFile ||= slice === null
       if (slice === null) return false
       memory.readEnded()
       if (this.addPiece(partition, null, slice)) return true

@@ -39,6 +39,11 @@ export class ProducePartition {
     this.records = records
   }
 
+  /** Explains the error, if its code alone does not. */
+  get reason(): string | undefined {
+    return this.errorMessage ?? undefined
+  }
+
   /** Drops the references to the bytes of the request and to the replica. What the metrics need remains. */
   release(): void {
     if (this.batch !== null && this.replica !== null) {

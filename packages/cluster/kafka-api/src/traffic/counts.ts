@@ -1,3 +1,5 @@
+import { MAX_MUTE_MS } from '../quotas/quota-windows.ts'
+
 /** The requests that are counted separately. Joins and syncs of groups wait for other members, so their time says little about the node. */
 export const REQUEST_KINDS = ['produce', 'fetch', 'rebalance', 'other'] as const
 export type RequestKind = (typeof REQUEST_KINDS)[number]
@@ -31,11 +33,30 @@ export class ClientTraffic extends TrafficCounts {
   activity = 0
   /** It has been merged into the aggregate of the other clients. */
   isMerged = false
+  /** The throttle times end at this time, and cover so much time if overlapping ones count once. */
+  private throttledUntilUs = 0
+  private coveredUs = 0
 
   constructor(user: string, clientId: string) {
     super()
     this.user = user
     this.clientId = clientId
+  }
+
+  get requests(): number {
+    return REQUEST_KINDS.reduce((sum, kind) => sum + this[kind].count, 0)
+  }
+
+  throttled(ms: number, nowUs: number): void {
+    const untilUs = Math.max(this.throttledUntilUs, nowUs + Math.min(ms, MAX_MUTE_MS) * 1000)
+    this.throttledMs += ms
+    this.coveredUs += untilUs - Math.max(nowUs, this.throttledUntilUs)
+    this.throttledUntilUs = untilUs
+  }
+
+  /** Returns for how long at least one of its connections has been throttled until now. */
+  elapsedThrottleMs(nowUs: number): number {
+    return Math.round((this.coveredUs - Math.max(0, this.throttledUntilUs - nowUs)) / 1000)
   }
 
   merge(quiet: ClientTraffic): void {

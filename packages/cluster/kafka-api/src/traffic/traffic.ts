@@ -7,8 +7,11 @@ import type { FetchPartition } from '../fetch/fetch-partition.ts'
 import type { ProducePartition } from '../produce/produce-partition.ts'
 import { BEFORE_AUTHENTICATION } from '../quotas/client-quotas.ts'
 import { ClientTable } from './client-table.ts'
+import { type ClientTopic, ClientTopics } from './client-topics.ts'
 import { type ClientTraffic, type RequestKind, TrafficCounts } from './counts.ts'
+import { Latencies } from './latencies.ts'
 import { MissingTopics } from './missing-topics.ts'
+import { Rejections } from './rejections.ts'
 
 /** What a share fetch has acquired in one partition. */
 interface Delivery {
@@ -23,12 +26,17 @@ interface Delivery {
  */
 export class Traffic {
   readonly missingTopics: MissingTopics
+  readonly latencies: Latencies
+  readonly rejections: Rejections
   private readonly broker: BrokerContext
   private readonly byTopic = new Map<Uuid, TrafficCounts>()
   private readonly table = new ClientTable()
+  private readonly pairs = new ClientTopics()
 
   constructor(broker: BrokerContext) {
     this.broker = broker
+    this.latencies = new Latencies(broker)
+    this.rejections = new Rejections(broker.world)
     this.missingTopics = new MissingTopics(broker.world.clock, (topic) => broker.image.topicByName(topic) !== null)
   }
 
@@ -41,13 +49,24 @@ export class Traffic {
   /** A response is ready, or a produce request without one is done. */
   responded(exchange: Exchange): void {
     const { key } = exchange.api
+    const { nowUs } = this
+    this.latencies.record(exchange, nowUs)
     if (BEFORE_AUTHENTICATION.has(key)) return
     const client = this.clientTraffic(exchange)
-    const times = client[requestKind(key)]
+    const kind = requestKind(key)
+    const us = nowUs - exchange.startUs
+    const times = client[kind]
     times.count++
-    times.us += this.nowUs - exchange.startUs
-    client.throttledMs += exchange.throttleTimeMs
+    times.us += us
+    if (exchange.throttleTimeMs > 0) client.throttled(exchange.throttleTimeMs, nowUs)
     client.activity++
+    if (kind !== 'rebalance') this.latencies.logIfSlow(exchange, client, us)
+  }
+
+  /** A batch of a produce request has failed. */
+  rejected(exchange: Exchange, partition: ProducePartition): void {
+    exchange.error ||= partition.error
+    this.rejections.add(this.clientTraffic(exchange), partition, exchange.connection.remote)
   }
 
   /** The batches of a produce request are written or rejected. */
@@ -68,6 +87,7 @@ export class Traffic {
       topic.recordsIn += records
       client.bytesIn += bytes
       client.recordsIn += records
+      this.pairs.find(client, writtenTo).bytesIn += bytes
     }
   }
 
@@ -76,16 +96,21 @@ export class Traffic {
     let client: ClientTraffic | null = null
     let topicId: Uuid | null = null
     let topic: TrafficCounts | null = null
-    for (const { replica, bytes, parts } of partitions) {
+    for (const { replica, bytes, parts, error, isFromFile } of partitions) {
+      exchange.error ||= error
       if (replica === null || bytes === 0) continue
       client ??= this.clientTraffic(exchange)
       if (topic === null || replica.topicId !== topicId) {
         topicId = replica.topicId
+        exchange.topic ??= replica.topic
         topic = this.topicCounts(topicId)
         topic.fetch.count++
         topic.fetch.us += this.nowUs - exchange.startUs
       }
       const records = countRecords(parts)
+      const pair = this.pairs.find(client, replica.topicId)
+      pair.bytesOut += bytes
+      if (isFromFile) pair.fileBytesOut += bytes
       topic.bytesOut += bytes
       topic.recordsOut += records
       client.bytesOut += bytes
@@ -100,6 +125,8 @@ export class Traffic {
     for (const { topicId, bytes, records } of deliveries) {
       const topic = this.topicCounts(topicId)
       topics.add(topic)
+      exchange.topic ??= this.broker.image.topics.get(topicId)?.name ?? null
+      this.pairs.find(client, topicId).bytesOut += bytes
       topic.bytesOut += bytes
       topic.recordsOut += records
       client.bytesOut += bytes
@@ -119,6 +146,14 @@ export class Traffic {
     }
   }
 
+  /** The busiest pairs of a client and an existing topic, with the name of the topic. */
+  *clientTopics(): Iterable<readonly [topic: string, counts: ClientTopic]> {
+    for (const pair of this.pairs.all()) {
+      const topic = this.broker.image.topics.get(pair.topicId)
+      if (topic !== undefined) yield [topic.name, pair]
+    }
+  }
+
   clients(): Iterable<ClientTraffic> {
     return this.table.all()
   }
@@ -127,6 +162,8 @@ export class Traffic {
   removeDeleted(): void {
     const { topics } = this.broker.image
     for (const id of this.byTopic.keys()) if (!topics.has(id)) this.byTopic.delete(id)
+    this.pairs.retain(this.pairs.all().filter(({ topicId }) => topics.has(topicId)))
+    this.latencies.removeDeleted()
   }
 
   private topicCounts(id: Uuid): TrafficCounts {

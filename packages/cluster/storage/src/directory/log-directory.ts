@@ -136,6 +136,10 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     return this.compactor.counts
   }
 
+  get fsyncs(): IoScheduler['fsyncs'] {
+    return this.io.fsyncs
+  }
+
   get journalWrites(): number | null {
     return this.journal?.groups ?? null
   }

@@ -1,4 +1,4 @@
-import type { Done, Timer, World } from '@millrace/base'
+import { type Done, Histogram, type Timer, type World } from '@millrace/base'
 import type { DiskCall, DiskWatchdog } from './disk-watchdog.ts'
 import { IoQueues, type IoRequest } from './io-queues.ts'
 
@@ -15,6 +15,8 @@ export interface ScheduledCall<T> extends IoRequest, DiskCall<T> {
 export class IoScheduler {
   readonly world: Pick<World, 'clock' | 'timers'>
   readonly watchdog: DiskWatchdog
+  /** The durations of the calls that acknowledgments wait for: those of the journal, and the syncs of large appends. */
+  readonly fsyncs = new Histogram()
   readonly #queues = new IoQueues<ScheduledCall<unknown>>()
   /** Callers size their calls by the shares of their classes. */
   readonly shares: Pick<IoQueues<IoRequest>, 'fit' | 'piece' | 'setDebt' | 'expectCommit'> = this.#queues
@@ -53,13 +55,15 @@ export class IoScheduler {
   #dispatch(adaptAfterUs = Math.ceil(this.#queues.window.targetUs / 2)): void {
     const queues = this.#queues
     const nowUs = this.world.clock.monotonicUs()
-    for (let call = queues.next(nowUs); call !== null; call = queues.next(nowUs)) this.#begin(call)
+    for (let call = queues.next(nowUs); call !== null; call = queues.next(nowUs)) this.#begin(call, nowUs)
     if (queues.isAdapting && !this.#isEnded) this.#timer ??= this.world.timers.after(adaptAfterUs, this.#adapt)
   }
 
-  #begin(call: ScheduledCall<unknown>): void {
+  #begin(call: ScheduledCall<unknown>, beganUs: number): void {
     this.watchdog.run(call, (error, value) => {
-      this.#queues.end(call, this.world.clock.monotonicUs())
+      const nowUs = this.world.clock.monotonicUs()
+      this.#queues.end(call, nowUs)
+      if (call.ioClass === 'commit' || call.ioClass === 'append') this.fsyncs.record(nowUs - beganUs)
       // Calls that the callback makes begin after it, in the order of their classes, so that a commit comes first.
       this.#isCompleting = true
       try {

@@ -297,6 +297,10 @@ export const LIMIT_TABLE = {
   interpretedStructUses: limit(32, 0),
   /** The clients whose traffic is metered separately. They choose their ids, so there can be any number of them. */
   trafficClients: limit(500, 1),
+  /** The pairs of a client and a topic whose traffic is metered. */
+  trafficClientTopics: limit(1000, 1),
+  /** The combinations of client, topic and error whose rejected batches are counted. */
+  trafficRejections: limit(200, 1),
 } as const satisfies Record<string, Limit>
 
 /** The name of an internal limit. */

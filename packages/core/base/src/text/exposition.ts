@@ -1,13 +1,19 @@
+import { BUCKET_BOUNDS_US, type Histogram } from '../histogram.ts'
+
 /** A Prometheus metric with all its label values. A `summary` has a `_sum` and a `_count`. */
 export interface MetricFamily {
   readonly name: string
-  readonly type: 'gauge' | 'counter' | 'summary'
+  readonly type: 'gauge' | 'counter' | 'summary' | 'histogram'
   readonly help: string
   readonly labels: readonly string[]
 }
 
 export function gauge(name: string, labels: readonly string[], help: string): MetricFamily {
   return { name, type: 'gauge', help, labels }
+}
+
+export function histogram(name: string, labels: readonly string[], help: string): MetricFamily {
+  return { name, type: 'histogram', help, labels }
 }
 
 /** The media type of the text that {@link Exposition} writes. */
@@ -25,21 +31,29 @@ export class Exposition {
 
   /**
    * Adds a sample. `values` are the values of the family's labels, in the same order; `suffix`
-   * is for summaries. A sample of null is unknown and left out.
+   * is for summaries and histograms. A sample of null is unknown and left out.
    */
   add(
     family: MetricFamily,
     values: readonly (string | number)[],
     sample: number | null,
-    suffix: '' | '_sum' | '_count' = '',
+    suffix: '' | '_sum' | '_count' | '_bucket' = '',
   ): void {
     if (sample === null) return
     let lines = this.families.get(family)
     if (lines === undefined) this.families.set(family, (lines = []))
-    const labels = family.labels
+    const labels = (suffix === '_bucket' ? [...family.labels, 'le'] : family.labels)
       .map((label, at) => `${label}="${escapeLabelValue(String(values[at] ?? ''))}"`)
       .join(',')
     lines.push(`${family.name}${suffix}${labels === '' ? '' : `{${labels}}`} ${numberText(sample)}\n`)
+  }
+
+  /** Adds the buckets, the sum and the count of some durations, in seconds. */
+  addHistogram(family: MetricFamily, values: readonly (string | number)[], durations: Histogram): void {
+    for (const boundUs of BUCKET_BOUNDS_US)
+      this.add(family, [...values, numberText(boundUs / 1e6)], durations.countUpTo(boundUs), '_bucket')
+    this.add(family, values, durations.sumUs / 1e6, '_sum')
+    this.add(family, values, durations.count, '_count')
   }
 
   /** Adds all samples of a metric. They have the same labels. It is a counter if its name ends in `_total`. */

@@ -27,6 +27,8 @@ export interface World {
   readonly raftStore: RaftStoreFactory
   readonly compute: Compute
   readonly log: Logger
+  /** Returns the CPU time of the process and the busy time of its event loop. Only a node's own process has this. */
+  processTimes?(): { readonly cpuMs: number; readonly busyMs: number }
   /** A state machine has made a step. Only the simulator has this, and checks the invariants of the machine. */
   stepped?(machine: { checkInvariants?(): void }): void
   /** Stops the node after a broken invariant or a failure of its disk. */

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Broker, BrokerCounters, BrokerStatus, DirectoryStatus, GroupLag, PartitionLag } from '@millrace/broker'
-import { type Exposition, gauge, type MetricFamily, OFFSETS_TOPIC } from '@millrace/base'
+import { type Exposition, gauge, histogram, type MetricFamily, OFFSETS_TOPIC } from '@millrace/base'
 import { addShareMetrics } from './share-metrics.ts'
 import { addTieringMetrics } from './tiering-metrics.ts'
 
@@ -118,6 +118,11 @@ export const METRICS = {
   ),
   directoryFree: gauge('millrace_broker_directory_free_bytes', DIRECTORY, 'Free space on the disk of a log directory.'),
   directoryTotal: gauge('millrace_broker_directory_total_bytes', DIRECTORY, 'The size of the disk of a log directory.'),
+  fsyncs: histogram(
+    'millrace_broker_fsync_seconds',
+    DIRECTORY,
+    'Duration of the synchronous writes of the journal, and of the fsyncs of large appends.',
+  ),
   journalOnLoop: gauge(
     'millrace_broker_journal_on_event_loop',
     DIRECTORY,
@@ -184,8 +189,9 @@ const SAMPLES_PER_TURN = 2_000
 /**
  * Adds the metrics of a broker. They cover the groups that it coordinates and the
  * partitions that it leads, so each is reported by one broker only.
+ * `invalidBatches` were rejected before they reached a replica.
  */
-export async function addBrokerMetrics(into: Exposition, broker: Broker): Promise<void> {
+export async function addBrokerMetrics(into: Exposition, broker: Broker, invalidBatches: number): Promise<void> {
   const cluster = broker.context.image.clusterId ?? ''
   let samples = 0
   const yieldAfter = async (added: number): Promise<void> => {
@@ -209,7 +215,9 @@ export async function addBrokerMetrics(into: Exposition, broker: Broker): Promis
     await yieldAfter(2)
   }
   const status = broker.status()
-  addBroker(into, status)
+  const refusedAppends = status.counters.refusedAppends + invalidBatches
+  addBroker(into, { ...status, counters: { ...status.counters, refusedAppends } })
+  for (const { path, fsyncs } of broker.context.load.disks) into.addHistogram(METRICS.fsyncs, [path], fsyncs)
   if (status.tiering !== null) addTieringMetrics(into, status.tiering, broker.context)
   const nowMs = broker.context.world.clock.wallMs()
   addTransactions(into, broker, nowMs)

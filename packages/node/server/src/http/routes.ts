@@ -17,6 +17,8 @@ import { addBrokerMetrics } from './broker-metrics.ts'
 import { addControllerMetrics } from './controller-metrics.ts'
 import { groupDetail, groupRebalances, groupSummary, isoTime } from './group-views.ts'
 import type { NodeCopies } from '@millrace/migration'
+import { addProcessMetrics } from './process-metrics.ts'
+import { addRequestMetrics } from './request-metrics.ts'
 import { addTrafficMetrics } from './traffic-metrics.ts'
 import { controllerWarnings, type Health, type HealthReason, type Readiness } from './health.ts'
 
@@ -60,6 +62,7 @@ export async function route(roles: Roles, health: Health, path: string): Promise
   if (path === '/metrics') return { status: 200, type: EXPOSITION_TYPE, body: await collectMetrics(roles) }
   if (path === '/') return json(200, { node: nodeId, endpoints: listEndpoints(broker) })
   if (broker === null) return unknownPath(path, broker)
+  if (path === '/activity' && roles.kafka !== null) return json(200, roles.kafka.activity.describe())
   return path === '/migration' ? json(200, roles.services.migration ?? {}) : groupsResponse(broker, path)
 }
 
@@ -81,14 +84,16 @@ const CERTIFICATE_END = gauge(
 
 async function collectMetrics({ broker, controller, kafka, services, certificates }: Roles): Promise<Iterable<string>> {
   const into = new Exposition()
-  if (broker !== null) await addBrokerMetrics(into, broker)
+  if (broker !== null) await addBrokerMetrics(into, broker, kafka?.traffic.rejections.beforeAppend ?? 0)
   if (kafka !== null) {
     addQuotaMetrics(into, kafka)
+    addRequestMetrics(into, kafka.traffic.latencies)
     addTrafficMetrics(into, kafka.traffic)
   }
   if (controller !== null) addControllerMetrics(into, controller)
   services.metrics(into)
   for (const { listener, endMs } of certificates()) into.add(CERTIFICATE_END, [listener], endMs / 1000)
+  await addProcessMetrics(into)
   addBuildInfo(into)
   return into.texts()
 }
@@ -131,7 +136,7 @@ function unknownPath(path: string, broker: Broker | null): HttpResponse {
 
 /** Groups belong to brokers. */
 function listEndpoints(broker: Broker | null): readonly string[] {
-  return broker === null ? ENDPOINTS : [...ENDPOINTS, ...GROUP_ENDPOINTS, '/migration']
+  return broker === null ? ENDPOINTS : [...ENDPOINTS, ...GROUP_ENDPOINTS, '/migration', '/activity']
 }
 
 function listGroups(broker: Broker): object {

@@ -43,6 +43,14 @@ function latencyFamily(prefix: string, what: string, { labels, of }: Subject): M
 
 const TOPIC_AMOUNTS = amountFamilies('topic', TOPIC)
 const CLIENT_AMOUNTS = amountFamilies('client', CLIENT)
+const CLIENT_TOPIC_AMOUNTS = amountFamilies('client_topic', {
+  labels: [...CLIENT.labels, 'topic'],
+  of: 'for the busiest pairs of a client and a topic',
+})
+const REJECTED = counter('rejected_batches', 'Batches that producers could not write', {
+  labels: [...CLIENT.labels, 'topic', 'error'],
+  of: 'for the most recent combinations of client, topic and error',
+})
 const TOPIC_SECONDS = latencyFamily('topic', 'Requests that wrote or returned records', TOPIC)
 const CLIENT_SECONDS = latencyFamily('client', 'All requests', CLIENT)
 const THROTTLED = counter('client_throttled_seconds', 'Time for which clients were throttled by quotas', CLIENT)
@@ -60,6 +68,11 @@ export function addTrafficMetrics(into: Exposition, traffic: Traffic): void {
     for (const kind of ['produce', 'fetch'] as const) addTimes(into, TOPIC_SECONDS, [name, kind], counts[kind])
   }
   for (const client of traffic.clients()) addClient(into, client)
+  for (const [topic, pair] of traffic.clientTopics())
+    for (const amount of ['bytesIn', 'bytesOut'] as const)
+      into.add(CLIENT_TOPIC_AMOUNTS[amount], [pair.client.user, pair.client.clientId, topic], pair[amount] || null)
+  for (const { user, clientId, topic, error, batches } of traffic.rejections.all())
+    into.add(REJECTED, [user, clientId, topic, error], batches)
   for (const { topic, user, clientId, repeats } of traffic.missingTopics.repeated())
     into.add(MISSING, [topic, user, clientId], repeats)
 }

@@ -1,0 +1,51 @@
+import { RateLimitedLog, type World } from '@millrace/base'
+import type { BrokerCounters } from './metrics.ts'
+
+/** Timers are this late even on an idle event loop. */
+const TIMER_RESOLUTION_US = 2_000
+/** A tick that is later than this is treated as a stall of the event loop. */
+const STALL_US = 20_000
+const LOGGED_STALL_US = 1_000_000
+/** The weight of the newest tick in the average lag. */
+const SMOOTHING = 1 / 8
+
+/** Measures the lag of the event loop by how late the broker's ticks are. It needs no timer of its own. */
+export class EventLoopLag {
+  private readonly counters: BrokerCounters
+  private readonly log: RateLimitedLog
+  private dueUs = Infinity
+  private averageUs = 0
+  private stallBeganUs = 0
+  private stallEndedUs = 0
+
+  constructor({ log, clock }: Pick<World, 'log' | 'clock'>, counters: BrokerCounters) {
+    this.counters = counters
+    this.log = new RateLimitedLog(log, clock)
+  }
+
+  /** A tick runs, and the next one is due after `intervalUs`. */
+  ticked(nowUs: number, intervalUs: number): void {
+    const { counters } = this
+    const lateUs = nowUs - this.dueUs
+    this.dueUs = nowUs + intervalUs
+    this.averageUs += SMOOTHING * (Math.max(0, lateUs - TIMER_RESOLUTION_US) - this.averageUs)
+    if (lateUs < STALL_US) return
+    counters.stalls++
+    counters.stalledUs += lateUs
+    counters.worstStallUs = Math.max(counters.worstStallUs, lateUs)
+    this.stallBeganUs = nowUs - lateUs
+    this.stallEndedUs = nowUs
+    if (lateUs >= LOGGED_STALL_US) this.log.warn('stall', { ms: Math.round(lateUs / 1000) }, 'the event loop stalled')
+  }
+
+  /**
+   * Estimates how much of a wait for disks or followers was really a wait for the event loop, which sees their results
+   * only in its next turn. A write needs about two turns, and a timer is late by half a turn on average. A stall during
+   * the wait counts in full, even if the tick that will find it has not run yet.
+   */
+  shareOf(fromUs: number, nowUs: number): number {
+    const stalledUs = this.stallEndedUs - Math.max(fromUs, this.stallBeganUs)
+    const overdueUs = nowUs - this.dueUs - TIMER_RESOLUTION_US
+    return Math.min(nowUs - fromUs, Math.max(Math.floor(4 * this.averageUs), stalledUs, overdueUs))
+  }
+}
