@@ -16,6 +16,25 @@ describe('millrace doctor', () => {
     expect(code).toBe(0)
   })
 
+  it('names a client whose writes are rejected, over TLS and with the ACLs of a monitor', async () => {
+    const topics = { orders: { configs: { 'cleanup.policy': 'compact' } } }
+    await using cluster = await createTestCluster({
+      http: true,
+      tls: true,
+      users: { shop: 'secret' },
+      acls: [],
+      topics,
+    })
+    await expect(cluster.send('orders', [{ value: 'no key' }])).rejects.toThrow('orders')
+    const results = jsonLines(await run(['doctor', '--json', ...(await asMonitor(cluster))]))
+    expect(results.filter(({ check }) => check === 'requests')).toMatchObject([
+      {
+        severity: 'warning',
+        message: expect.stringMatching(/1 batch of client .*\(user .* for orders with INVALID_RECORD/),
+      },
+    ])
+  })
+
   it('checks who owns the bucket, also without an HTTP endpoint', async () => {
     await using cluster = await createTestCluster({ tieredStorage: true })
     const at = ['doctor', '--json', ...(await asMonitor(cluster))]

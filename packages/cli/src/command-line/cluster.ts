@@ -64,7 +64,9 @@ export function addHealth(program: Command): void {
 
 export function addDoctor(program: Command): void {
   withCluster(program.command('doctor'))
-    .description('check advertised addresses, replicas, disks, settings and clocks; exit code 1 if a problem is found')
+    .description(
+      'check advertised addresses, replicas, disks, latency, settings and clocks; exit code 1 if a problem is found',
+    )
     .action(async (options) => (await import('../commands/doctor.ts')).doctor(options))
 }
 

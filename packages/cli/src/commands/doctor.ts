@@ -2,6 +2,7 @@ import { formatAddress } from '@millrace/base'
 import { type BrokerDescription, type Client, type ConnectionOptions, findAuthorizationError } from '@millrace/client'
 import {
   checkAddresses,
+  type ActivityReport,
   checkBackups,
   checkBucket,
   checkCertificates,
@@ -11,6 +12,7 @@ import {
   checkPartitions,
   checkPermissions,
   type CheckResult,
+  checkRequests,
   checkSettings,
   checkTopics,
   checkVersions,
@@ -41,7 +43,7 @@ export async function doctor(options: ClusterOptions): Promise<void> {
 }
 
 /** Without a certificate that the client accepts, nothing else can be examined. */
-async function runChecks(options: ClusterOptions): Promise<readonly CheckResult[]> {
+export async function runChecks(options: ClusterOptions): Promise<readonly CheckResult[]> {
   const connection = await connectionSettings(options)
   const certificates = await certificatesAt(connection.bootstrap, connection)
   if (certificates.some(({ severity }) => severity === 'problem')) return certificates
@@ -73,6 +75,7 @@ async function examine(client: Client, connection: ConnectionOptions): Promise<r
     ['topics', async () => checkTopics(client.admin, await ofDisks())],
     ['versions', async () => checkVersions(await client.admin.features.describe())],
     ['disks', async () => checkDisks(await client.admin.logDirs.describe(), await ofDisks())],
+    ['requests', async () => checkRequests(await reports)],
     ['bucket', async () => checkBucket(await ofDisks())],
     ['backups', async () => checkBackups(await ofDisks())],
     ['settings', async () => checkSettings(await settings)],
@@ -107,7 +110,7 @@ function formatResult({ check, severity, message, fix }: CheckResult): string {
 /** Never rejects: a node that does not respond has a report without a clock, and no metrics. */
 function fetchNodeReports(
   endpoints: readonly HttpEndpoint[],
-): Promise<readonly (NodeReport & { readonly metrics: string })[]> {
+): Promise<readonly (NodeReport & ActivityReport & { readonly metrics: string })[]> {
   return Promise.all(
     endpoints.map(async (endpoint) => {
       const { url, access } = endpoint
@@ -116,7 +119,8 @@ function fetchNodeReports(
       const sentMs = Date.now()
       const there = Date.parse((await get('/readyz'))?.date ?? '')
       const aheadMs = Number.isNaN(there) ? null : there - (sentMs + Date.now()) / 2
-      return { ...endpoint, aheadMs, metrics: aheadMs === null ? '' : ((await get('/metrics'))?.body ?? '') }
+      const [metrics, activity = null] = aheadMs === null ? [] : await Promise.all([get('/metrics'), get('/activity')])
+      return { ...endpoint, aheadMs, metrics: metrics?.body ?? '', activity }
     }),
   )
 }

@@ -122,6 +122,8 @@ export const NO_HISTORY: History = {
   written: series(1e6, 3.4e6),
   read: series(4e6, 9.1e6),
   diskUsage: () => series(560 * GB, 571 * GB),
+  produceMs: () => series(0.5, 2),
+  activity: () => null,
   offsetLag: () => series(0, 15),
   timeLag: () => series(0, 400),
   writtenTo: () => series(0, 43_000),

@@ -8,6 +8,10 @@ export const FINDING_KINDS = [
   'group-stands-still',
   'task-failed',
   'broker-down',
+  'writes-rejected',
+  'slow-disk',
+  'event-loop-busy',
+  'slow-follower',
   'members-time-out',
   'group-behind',
   'acl-missing',
@@ -16,6 +20,7 @@ export const FINDING_KINDS = [
   'replicas-behind',
   'uploads-behind',
   'backup-old',
+  'client-throttled',
   'one-replica',
   'shared-rack',
   'no-spare-replica',
@@ -54,4 +59,14 @@ export interface Finding {
   readonly sinceMs: number | null
   /** When it will happen, in epoch milliseconds; null if it already has. */
   readonly dueMs: number | null
+}
+
+/** A warning about the current state of a broker. */
+export function brokerWarning(
+  kind: FindingKind,
+  broker: number,
+  texts: Pick<Finding, 'message' | 'brief' | 'fix'>,
+): Finding {
+  const subject = { type: 'broker', name: String(broker) } as const
+  return { kind, severity: 'warning', ...texts, subject, sinceMs: null, dueMs: null }
 }

@@ -1,4 +1,4 @@
-import { dateText } from '@millrace/base'
+import { type ClientName, commandText, dateText, type ExceededQuota } from '@millrace/base'
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
@@ -18,4 +18,19 @@ const MAX_NAMES = 5
 /** The first names, and `…` if there are more. */
 export function formatNames(names: readonly string[]): string {
   return `${names.slice(0, MAX_NAMES).join(', ')}${names.length > MAX_NAMES ? ', …' : ''}`
+}
+
+export function percentText(share: number): string {
+  return `${Math.round(100 * Math.min(1, share))} %`
+}
+
+/** `client import (user alice)`. A client that has not authenticated is named only by its id. */
+export function clientText({ user, clientId }: ClientName): string {
+  return `${clientId === '' ? 'a client without an id' : `client ${clientId}`}${user === 'ANONYMOUS' ? '' : ` (user ${user})`}`
+}
+
+/** The command that sets a quota for a user, a client id or both. */
+export function quotaCommand({ user, clientId }: Pick<ExceededQuota, 'user' | 'clientId'>, setting: string): string {
+  const flag = (name: string, value: string | null): string => (value ? ` --${name} ${commandText(value)}` : '')
+  return `millrace quota set${flag('user', user) + flag('client', clientId) || ' --client-defaults'} ${setting}`
 }

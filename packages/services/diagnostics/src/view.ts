@@ -1,3 +1,4 @@
+import type { BrokerActivity, ProducePhase } from '@millrace/base'
 import type { ClusterSnapshot } from './snapshot.ts'
 
 /** Values at even intervals, the oldest first; NaN where unknown. */
@@ -16,6 +17,10 @@ export interface History {
   readonly read: Series
   /** Bytes in use on the disks of a broker. */
   diskUsage(broker: number): Series
+  /** The mean milliseconds that a write to a broker spends in a phase. */
+  produceMs(broker: number, phase: ProducePhase): Series
+  /** A broker's last report, which names topics regardless of ACLs; null if it has none. */
+  activity(broker: number): BrokerActivity | null
   /** Records that a group has not read. */
   offsetLag(group: string): Series
   /** Milliseconds that a group is behind. */

@@ -3,16 +3,22 @@ import type { Scale } from './line-chart.ts'
 
 const LEVELS = 3
 
-/** A scale for bytes up to `max`, whose texts are numbers of `unit`. */
-export function byteScale(max: number): Scale & { readonly unit: string } {
+/** A scale of round numbers up to at least `max`. */
+export function numberScale(max: number): Scale {
   const wanted = Math.max(max, LEVELS) / LEVELS
   const size = 10 ** Math.floor(Math.log10(wanted))
   const step = ([1, 2, 4, 5, 10].find((factor) => factor * size >= wanted) ?? 10) * size
-  const power = Math.min(SIZE_UNITS.length - 1, Math.floor(Math.log10(step * LEVELS * 1.001) / 3))
   const values = Array.from({ length: LEVELS }, (_, at) => (at + 1) * step)
+  return { top: step * LEVELS, levels: values.map((value) => ({ value, text: String(value) })) }
+}
+
+/** A scale for bytes up to `max`, whose texts are numbers of `unit`. */
+export function byteScale(max: number): Scale & { readonly unit: string } {
+  const { top, levels } = numberScale(max)
+  const power = Math.min(SIZE_UNITS.length - 1, Math.floor(Math.log10(top * 1.001) / 3))
   return {
-    top: step * LEVELS,
-    levels: values.map((value) => ({ value, text: String(Number((value / 1_000 ** power).toPrecision(3))) })),
+    top,
+    levels: levels.map(({ value }) => ({ value, text: String(Number((value / 1_000 ** power).toPrecision(3))) })),
     unit: SIZE_UNITS[power] as string,
   }
 }

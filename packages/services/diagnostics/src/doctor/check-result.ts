@@ -7,6 +7,7 @@ export interface CheckResult {
     | 'partitions'
     | 'topics'
     | 'disks'
+    | 'requests'
     | 'bucket'
     | 'backups'
     | 'settings'

@@ -1,4 +1,4 @@
-import { ErrorCode, getOrInsert } from '@millrace/base'
+import { type BrokerActivity, ErrorCode, getOrInsert, PRODUCE_PHASES } from '@millrace/base'
 import type { ConfigEntry, LogDir } from '@millrace/client'
 import type { DirectoryState } from '../snapshot.ts'
 import type { Series } from '../view.ts'
@@ -16,6 +16,8 @@ const FORECAST_MS = 365 * 24 * HOUR_MS
 /** The disks and the traffic of a broker. */
 export class BrokerTracker {
   readonly usedSamples = new Samples(MINUTE_MS)
+  readonly phaseSamples = new Map(PRODUCE_PHASES.map((phase) => [phase, new Samples(10_000)]))
+  activity: BrokerActivity | null = null
   directories: readonly DirectoryState[] = []
   minFreeBytes = 0
   fullPaths: readonly string[] = []
@@ -49,9 +51,14 @@ export class BrokerTracker {
     this.readPerSecond = rate(counts.read, before.counts.read)
   }
 
+  recordActivity(activity: BrokerActivity | null, atMs: number): void {
+    this.activity = activity
+    for (const [phase, samples] of this.phaseSamples) samples.add(atMs, activity?.phases[phase].meanMs ?? null)
+  }
+
   /** The broker no longer responds. */
   trafficUnknown(): void {
-    this.traffic = this.writtenPerSecond = this.readPerSecond = null
+    this.activity = this.traffic = this.writtenPerSecond = this.readPerSecond = null
     this.fullPaths = []
   }
 

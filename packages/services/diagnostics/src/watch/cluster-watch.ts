@@ -189,6 +189,9 @@ export class ClusterWatch implements ClusterView {
         return read.series()
       },
       diskUsage: (broker) => this.cluster.trackers.get(broker)?.usedSamples.series() ?? emptySeries(others),
+      produceMs: (broker, phase) =>
+        this.cluster.trackers.get(broker)?.phaseSamples.get(phase)?.series() ?? emptySeries(others),
+      activity: (broker) => this.cluster.trackers.get(broker)?.activity ?? null,
       offsetLag: (group) => this.groups.trackers.get(group)?.unreadSamples.series() ?? emptySeries(others),
       timeLag: (group) => this.groups.trackers.get(group)?.behindSamples.series() ?? emptySeries(others),
       writtenTo: (topic) => this.topics.trackers.get(topic)?.writtenSamples?.series() ?? emptySeries(others),

@@ -14,6 +14,7 @@ import type { GroupTracker } from './group-tracker.ts'
 import type { RefreshContext } from './refresh-context.ts'
 import type { TopicsReader } from './topics-reader.ts'
 import type { TopicTracker } from './topic-tracker.ts'
+import { diagnoseRequests } from '../judge/requests.ts'
 import { diagnoseUpgrade } from '../judge/upgrade.ts'
 
 /** All that a snapshot is made from. */
@@ -45,6 +46,7 @@ export async function takeSnapshot(
       return finding
     })
   })
+  ofBrokers.push(...diagnoseRequests([...cluster.trackers.values()].flatMap(({ activity }) => activity ?? [])))
   const { states: groups, findings: ofGroups } = await groupStates(known, takenMs, slices)
   const risks = Array.from(topics.values(), ({ risk }) => risk).filter(
     (risk) => risk !== null && risk.kind !== 'disk-fills',

@@ -3,9 +3,10 @@ import type { Client } from '@millrace/client'
 import type { BrokerState, ClusterSnapshot, DirectoryState, TopicState } from '@millrace/diagnostics'
 import { parseList } from '@millrace/settings'
 import { shareBar } from '../../charts/share-bar.ts'
-import { linkSubject } from '../overview/finding-line.ts'
+import { fixText } from '../overview/finding-line.ts'
 import { diskChart } from '../overview/charts.ts'
 import { buildUrl, type Page, type PageRequest, type PageView, PageError } from '../page.ts'
+import { phaseChart, trafficTable, visibleActivity } from './activity.ts'
 import { fullText, growthText } from './broker-table.ts'
 import { needsCluster } from './brokers-page.ts'
 import { jobOf } from './moves/move-changes.ts'
@@ -16,7 +17,7 @@ const MAX_PARTITIONS = 20
 const ANSWER_MS = 1_000
 const WORKING_MS = 2_000
 
-/** A broker: its replicas and disks, and the form to drain it. */
+/** A broker: its latency, traffic, replicas and disks, and the form to drain it. */
 export const brokerPage: Page = {
   path: '/brokers/:broker',
   menuItem: 'brokers',
@@ -36,16 +37,19 @@ export const brokerPage: Page = {
       query['change'] === 'drain' ? planFor(visitor, purpose) : null,
     ])
     const partitions = largestOn(snapshot, broker.id)
+    const activity = visibleActivity(broker.id, request)
     return {
       title: `Broker ${broker.id}`,
       path: html`<a href="/brokers">Brokers</a> / ${broker.id}`,
       main: html`<section class="say">
-          <h1>${renderHeading(broker, request)}</h1>
+          ${renderHeading(broker, request)}
           ${settings.isCordoned && html`<p>It is cordoned after a drain, and receives no new partitions.</p>`}
           ${renderBar(broker, settings, request)}
         </section>
         ${planning !== null && planPane(purpose, planning, request)}
         <div class="cols">
+          <section>${phaseChart(broker.id, request)}</section>
+          <section>${trafficTable(activity)}</section>
           <section>${renderFacts(broker, settings, request)}</section>
           <section>${diskChart([broker], request)}</section>
           <section>${directoriesTable(broker.directories)}</section>
@@ -54,6 +58,7 @@ export const brokerPage: Page = {
       data: {
         ...broker,
         ...settings,
+        activity,
         largest: partitions,
         plan: planning?.state === 'made' ? planning.made.plan : null,
       },
@@ -83,8 +88,10 @@ async function readSettings({ admin }: Client, id: number): Promise<BrokerSettin
 /** The worst finding about the broker, or that it runs. */
 function renderHeading({ id, isRunning }: BrokerState, { snapshot }: PageRequest): Markup {
   const finding = snapshot.findings.find(({ subject }) => subject?.type === 'broker' && subject.name === String(id))
-  if (finding !== undefined) return linkSubject(finding.message, null)
-  return html`Broker ${id} ${isRunning ? 'is running' : 'is down'}.`
+  if (finding === undefined) return html`<h1>Broker ${id} ${isRunning ? 'is running' : 'is down'}.</h1>`
+  const [first = '', ...details] = finding.message.split(/(?<=\.) /)
+  return html`<h1>${first}</h1>
+    <p>${details.join(' ')} ${finding.fix !== null && fixText(finding.fix)}</p>`
 }
 
 function renderBar({ id }: BrokerState, { isCordoned }: BrokerSettings, { visitor, cluster }: PageRequest): Markup {

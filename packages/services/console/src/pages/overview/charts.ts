@@ -106,17 +106,21 @@ function urgencyOf({ fullAtMs }: BrokerState): number {
   return fullAtMs ?? Number.MAX_SAFE_INTEGER
 }
 
-function maxValue({ values }: Series): number {
+export function maxValue({ values }: Series): number {
   return Array.from(values).reduce((max, value) => (value > max ? value : max), 0)
 }
 
-function lastPoint({ startMs, stepMs, values }: Series): { readonly atMs: number; readonly value: number } | null {
+export function lastPoint({
+  startMs,
+  stepMs,
+  values,
+}: Series): { readonly atMs: number; readonly value: number } | null {
   const at = Array.from(values).findLastIndex((value) => !Number.isNaN(value))
   return at < 0 ? null : { atMs: startMs + at * stepMs, value: values[at] as number }
 }
 
 /** A rate is that of the time since the reading before. Single points would draw no line. */
-function joined(series: Series): Series {
+export function joined(series: Series): Series {
   const values = Array.from(series.values)
   let before = -Infinity
   for (const [at, value] of values.entries()) {

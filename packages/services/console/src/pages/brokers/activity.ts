@@ -1,0 +1,87 @@
+import {
+  type BrokerActivity,
+  type ClientTopicActivity,
+  durationText,
+  html,
+  type Markup,
+  PRODUCE_PHASES,
+  speedText,
+} from '@millrace/base'
+import { type ChartLine, lineChart } from '../../charts/line-chart.ts'
+import { numberScale } from '../../charts/scales.ts'
+import { historyWindow } from '../../charts/time-ticks.ts'
+import { joined, lastPoint, maxValue } from '../overview/charts.ts'
+import { buildUrl, type PageRequest } from '../page.ts'
+
+const MAX_ROWS = 20
+
+/** The part of a broker's recent activity that its page shows. */
+type ShownActivity = Pick<BrokerActivity, 'spanMs' | 'phases' | 'traffic'>
+
+/** Has the busiest clients of the topics that the visitor may see. It is null if the broker reports nothing. */
+export function visibleActivity(broker: number, { history, snapshot }: PageRequest): ShownActivity | null {
+  const activity = history.activity(broker)
+  if (activity === null) return null
+  const traffic = activity.traffic
+    .filter(({ topic }) => snapshot.topics.has(topic))
+    .toSorted((a, b) => b.bytesIn + b.bytesOut - a.bytesIn - a.bytesOut)
+  return { spanMs: activity.spanMs, phases: activity.phases, traffic: traffic.slice(0, MAX_ROWS) }
+}
+
+/** Draws the mean time of a write in each phase. The phase with the highest peak is highlighted. */
+export function phaseChart(broker: number, { history, snapshot }: PageRequest): Markup {
+  const nowMs = snapshot.takenMs
+  const phases = PRODUCE_PHASES.map((phase) => ({ phase, series: history.produceMs(broker, phase) })).filter(
+    ({ series }) => maxValue(series) > 0,
+  )
+  if (phases.length === 0)
+    return html`<h2>Write latency</h2>
+      <p class="none">Broker ${broker} has reported no writes yet.</p>`
+  const peak = Math.max(...phases.map(({ series }) => maxValue(series)))
+  const lines = phases.map(({ phase, series }): ChartLine => {
+    const ms = lastPoint(series)?.value ?? 0
+    const text = `${phase.replace('_', ' ')} ${ms.toFixed(ms < 10 ? 1 : 0)}`
+    return { series: joined(series), text, tone: maxValue(series) === peak ? 'a' : '' }
+  })
+  const past = historyWindow(
+    lines.map(({ series }) => series),
+    nowMs,
+  )
+  const says = `Write latency by phase in milliseconds: ${lines.map(({ text }) => text).join(', ')}`
+  return html`<h2>Write latency <small>mean ms by phase, ${past.text}</small></h2>
+    ${lineChart({ says, fromMs: past.fromMs, toMs: nowMs, nowMs, scale: numberScale(peak), lines })}`
+}
+
+export function trafficTable(activity: ShownActivity | null): Markup {
+  if (activity === null || activity.traffic.length === 0)
+    return html`<h2>Traffic by client and topic</h2>
+      <p class="foot">${activity === null ? 'The broker does not report it.' : 'There is none at the moment.'}</p>`
+  const { spanMs, traffic } = activity
+  return html`<table>
+    <caption>
+      Traffic by client and topic
+      <small>last ${durationText(spanMs)}</small>
+    </caption>
+    <thead>
+      <tr>
+        <th>Client</th>
+        <th>User</th>
+        <th>Topic</th>
+        <th class="r">In</th>
+        <th class="r">Out</th>
+      </tr>
+    </thead>
+    <tbody>
+      ${traffic.map((row) => trafficRow(row, spanMs))}
+    </tbody>
+  </table>`
+}
+
+function trafficRow({ clientId, user, topic, bytesIn, bytesOut }: ClientTopicActivity, spanMs: number): Markup {
+  return html`<tr>
+    <th scope="row">${clientId || '(no id)'}</th>
+    <td>${user}</td>
+    <td><a href="${buildUrl(['topics', topic])}">${topic}</a></td>
+    ${[bytesIn, bytesOut].map((bytes) => html`<td class="r">${bytes > 0 && speedText((1000 * bytes) / spanMs)}</td>`)}
+  </tr>`
+}

@@ -1,0 +1,193 @@
+import {
+  type BrokerActivity,
+  countText,
+  durationText,
+  listText,
+  NODE_USER,
+  PRODUCE_PHASES,
+  SLOW_WAIT_MS,
+  speedText,
+  type Waits,
+} from '@millrace/base'
+import { brokerWarning, type Finding } from '../finding.ts'
+import { clientText, percentText, quotaCommand } from '../text.ts'
+
+/** A shorter time says more about the start of a broker than about its work. */
+const MIN_SPAN_MS = 10_000
+/** Waits and stalls count only if there are this many, and if they make up this share. A single pause is logged. */
+const MIN_EVENTS = 5
+const MIN_SHARE = 0.2
+const SATURATED = 0.9
+/** A write can wait for several fsyncs or stalls in a row, so one of them explains a wait of this many times as long. */
+const WAITS_PER_WRITE = 4
+/** A client with a lower rate is not the reason for a slow disk or a busy event loop. */
+const HEAVY_BYTES_PER_SECOND = 5e6
+const HEAVY_REQUESTS_PER_SECOND = 500
+
+/** Writes to a leader wait long for one of its followers. */
+interface SlowLink {
+  readonly leader: number
+  readonly follower: number
+  readonly meanMs: number
+}
+
+/**
+ * Names the causes of slow writes. A broker with a slow disk or event loop is also a slow follower of all others, so
+ * the network is blamed only for the waits that these do not explain. A broker may be missing from `activities`.
+ */
+export function diagnoseSlowWrites(activities: readonly BrokerActivity[]): readonly Finding[] {
+  const known = activities.filter(({ spanMs }) => spanMs >= MIN_SPAN_MS)
+  // Everything looks slow from a stalling event loop.
+  let links = known.filter((activity) => !isStalling(activity)).flatMap(slowLinks)
+  const findings: Finding[] = []
+  for (const activity of known) {
+    const waiting = links.filter(({ follower }) => follower === activity.broker)
+    const causes = ownCauses(activity, waiting)
+    findings.push(...causes)
+    if (causes.length > 0) links = links.filter((link) => !waiting.includes(link))
+  }
+  while (links.length > 0) {
+    const broker = commonEnd(links)
+    const own = links.filter(({ leader, follower }) => leader === broker || follower === broker)
+    findings.push(slowReplication(broker, own, known))
+    links = links.filter((link) => !own.includes(link))
+  }
+  return findings
+}
+
+function isSlow({ count, slow, meanMs }: Waits): boolean {
+  return meanMs >= SLOW_WAIT_MS && slow >= Math.max(MIN_EVENTS, MIN_SHARE * count)
+}
+
+function isStalling({ eventLoop, spanMs, phases }: BrokerActivity): boolean {
+  if (isSlow(phases.event_loop)) return true
+  return eventLoop !== null && eventLoop.stalls >= MIN_EVENTS && eventLoop.stalledMs >= MIN_SHARE * spanMs
+}
+
+function slowLinks({ broker, followers }: BrokerActivity): readonly SlowLink[] {
+  return followers.filter(isSlow).map(({ follower, meanMs }) => ({ leader: broker, follower, meanMs }))
+}
+
+/** Judges the event loop and the disks of a broker. Less evidence is needed if leaders are `waiting` for it. */
+function ownCauses(activity: BrokerActivity, waiting: readonly SlowLink[]): readonly Finding[] {
+  const { eventLoop, fsyncs, phases, spanMs } = activity
+  const { busyMs = 0, stalls = 0, stalledMs = 0 } = eventLoop ?? {}
+  const explains = (ms: number): boolean => waiting.some(({ meanMs }) => WAITS_PER_WRITE * ms >= meanMs)
+  if (isStalling(activity)) return busyEventLoop(activity, waiting)
+  const saturation = busyMs >= SATURATED * spanMs ? busyEventLoop(activity, waiting) : []
+  if (isSlow(phases.disk) || fsyncs.some(isSlow)) return [slowDisk(activity, waiting), ...saturation]
+  if (stalledMs >= (MIN_SHARE / 2) * spanMs && explains(stalledMs / stalls)) return busyEventLoop(activity, waiting)
+  return fsyncs.some(({ meanMs }) => explains(meanMs)) ? [slowDisk(activity, waiting), ...saturation] : saturation
+}
+
+function slowDisk(activity: BrokerActivity, waiting: readonly SlowLink[]): Finding {
+  const { broker, fsyncs, phases } = activity
+  const [slowest] = fsyncs.filter(({ count }) => count > 0).toSorted((a, b) => b.meanMs - a.meanMs)
+  const heavy = heaviestDiskUser(activity)
+  const start = isSlow(phases.disk)
+    ? `Writes to broker ${broker} take ${writeTime(activity)}, ${durationText(phases.disk.meanMs)} of them for its disk`
+    : `Broker ${broker} has a slow disk`
+  const fsync = slowest === undefined ? '' : ` An fsync in ${slowest.directory} takes ${durationText(slowest.meanMs)}.`
+  return brokerWarning('slow-disk', broker, {
+    message: `${start}${heavy?.clause ?? ''}.${fsync}${waitingText(waiting)}`,
+    brief: 'slow disk',
+    fix:
+      heavy?.fix ??
+      `Check the disk's health, its IOPS and throughput limits, and other programs that use it. To move the partitions away: millrace cluster drain ${broker}`,
+  })
+}
+
+/** Finds a client that causes at least half of the clients' disk traffic. Reads of recent records need no disk. */
+function heaviestDiskUser({ traffic, spanMs }: BrokerActivity): { clause: string; fix: string } | null {
+  const total = sum(traffic.map(({ bytesIn, fileBytesOut }) => bytesIn + fileBytesOut))
+  const directions = [
+    ['fileBytesOut', 'reads', 'consumer_byte_rate'],
+    ['bytesIn', 'writes', 'producer_byte_rate'],
+  ] as const
+  for (const rows of Map.groupBy(traffic, clientText).values())
+    for (const [field, verb, quota] of directions) {
+      const [client] = rows
+      const bytes = sum(rows.map((row) => row[field]))
+      const rate = (1000 * bytes) / spanMs
+      if (client === undefined || client.user === NODE_USER) continue
+      if (rate < HEAVY_BYTES_PER_SECOND || 2 * bytes < total) continue
+      return {
+        clause: `, which ${clientText(client)} ${verb} at ${speedText(rate)}`,
+        fix: `Limit it: ${quotaCommand(client, `${quota}=${Math.round(rate / 2e6)}MB`)}`,
+      }
+    }
+  return null
+}
+
+/** A node without a process of its own shares its event loop with a test, and is not judged by it. */
+function busyEventLoop(activity: BrokerActivity, waiting: readonly SlowLink[]): readonly Finding[] {
+  const { broker, eventLoop, phases, spanMs } = activity
+  if (eventLoop === null) return []
+  const { busyMs, cpuMs, stalls, stalledMs } = eventLoop
+  const stalled =
+    stalls === 0 ? '' : `, and was stalled for ${durationText(stalledMs)} of the last ${durationText(spanMs)}`
+  const writes = isSlow(phases.event_loop)
+    ? ` Writes take ${writeTime(activity)}, ${durationText(phases.event_loop.meanMs)} of them for the event loop.`
+    : ''
+  const { reason, fix } =
+    2 * cpuMs < Math.max(busyMs, stalledMs)
+      ? {
+          reason: ` The process gets only ${percentText(cpuMs / spanMs)} of a core, so it is blocked or waits for a CPU.`,
+          fix: `Check its CPU limit, other processes and swapping. A CPU profile shows blocking calls: millrace debug bundle --node ${broker}`,
+        }
+      : explainCpuUse(activity)
+  const message = `The event loop of broker ${broker} is ${percentText(busyMs / spanMs)} busy${stalled}.${writes}${reason}${waitingText(waiting)}`
+  return [brokerWarning('event-loop-busy', broker, { message, brief: 'busy event loop', fix })]
+}
+
+function explainCpuUse({ broker, clients, spanMs }: BrokerActivity): { reason: string; fix: string } {
+  const total = sum(clients.map(({ requests }) => requests))
+  const client = clients.find(({ requests, user }) => 2 * requests > total && user !== NODE_USER)
+  const rate = Math.round((1000 * (client?.requests ?? 0)) / spanMs)
+  if (client === undefined || rate < HEAVY_REQUESTS_PER_SECOND)
+    return { reason: '', fix: `Add brokers, or see its work in a CPU profile: millrace debug bundle --node ${broker}` }
+  return {
+    reason: ` Most requests come from ${clientText(client)}: ${countText(rate)} per second.`,
+    fix: `Have it send larger batches, add brokers, or limit it: ${quotaCommand(client, 'request_percentage=25')}`,
+  }
+}
+
+/** Returns the broker that has the most links. Of a single link, that is the follower. */
+function commonEnd(links: readonly SlowLink[]): number {
+  const ends = [...links.map(({ follower }) => follower), ...links.map(({ leader }) => leader)]
+  return [...Map.groupBy(ends, (id) => id)].reduce((most, end) => (end[1].length > most[1].length ? end : most))[0]
+}
+
+function slowReplication(broker: number, links: readonly SlowLink[], known: readonly BrokerActivity[]): Finding {
+  const waiting = links.filter(({ follower }) => follower === broker)
+  const start =
+    waiting.length > 0
+      ? `Broker ${broker} is a slow follower.${waitingText(waiting)}`
+      : `Writes to broker ${broker} wait ${longestWait(links)} for its followers ${listText(links.map(({ follower }) => follower))}.`
+  const suspects = known.some((activity) => activity.broker === broker)
+    ? 'Its disks and its event loop do not explain that, which leaves its network.'
+    : 'It does not report on its disks and its event loop, so these or its network may be the cause.'
+  return brokerWarning('slow-follower', broker, {
+    message: `${start} ${suspects}`,
+    brief: 'slow replication',
+    fix: `Check the latency, packet loss and bandwidth between broker ${broker} and the others. To move its partitions away: millrace cluster drain ${broker}`,
+  })
+}
+
+function waitingText(waiting: readonly SlowLink[]): string {
+  if (waiting.length === 0) return ''
+  const leaders = `${waiting.length === 1 ? 'broker' : 'brokers'} ${listText(waiting.map(({ leader }) => leader))}`
+  return ` Writes to ${leaders} wait ${longestWait(waiting)} for it.`
+}
+
+function longestWait(links: readonly SlowLink[]): string {
+  return durationText(Math.max(...links.map(({ meanMs }) => meanMs)))
+}
+
+function writeTime({ phases }: BrokerActivity): string {
+  return durationText(sum(PRODUCE_PHASES.map((phase) => (phase === 'quota' ? 0 : phases[phase].meanMs))))
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0)
+}
