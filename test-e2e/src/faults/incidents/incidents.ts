@@ -1,0 +1,48 @@
+import type { NodeFault } from './node-faults.ts'
+import type { Application, Stage } from './stage.ts'
+
+export interface Incident {
+  readonly name: string
+  /** The broker, client or group that it affects. */
+  readonly subject: string
+  /** Matches the message with which `doctor` names the cause and the subject. */
+  readonly expected: RegExp
+  set(stage: Stage, state: 'on' | 'off'): unknown
+}
+
+/** The outage comes last, because its retries wait for minutes after it has ended. */
+export function listIncidents(broker: number, application: Application): readonly Incident[] {
+  const { producer, topic, group } = application
+  const ofBroker = (name: string, fault: NodeFault, expected: string): Incident => ({
+    name,
+    subject: `broker ${broker}`,
+    expected: new RegExp(expected),
+    set: (stage, state) => stage.setFault(broker, state === 'on' ? fault : 'none'),
+  })
+  return [
+    ofBroker('slow-disk', 'disk', `^Writes to broker ${broker} .* for its disk|^Broker ${broker} has a slow disk`),
+    ofBroker('slow-follower', 'network', `^Broker ${broker} is a slow follower`),
+    ofBroker('event-loop', 'event-loop', `^The event loop of broker ${broker} `),
+    {
+      name: 'quota',
+      subject: `client ${producer}`,
+      expected: new RegExp(`throttled client ${producer} .*producer_byte_rate`),
+      set: ({ operator }, state) =>
+        operator.admin.quotas.alter([
+          { entity: { clientId: producer }, quotas: { producer_byte_rate: state === 'on' ? 500 : null } },
+        ]),
+    },
+    {
+      name: 'rejected-writes',
+      subject: `client ${producer}`,
+      expected: new RegExp(`of client ${producer} for ${topic} with MESSAGE_TOO_LARGE`),
+      set: (stage, state) => (stage.oversized = state === 'on' ? application : null),
+    },
+    {
+      name: 'downstream-outage',
+      subject: `group ${group}`,
+      expected: new RegExp(`${group} has .* waiting for a retry`),
+      set: (stage, state) => (stage.failing = state === 'on' ? application : null),
+    },
+  ]
+}
