@@ -20,7 +20,6 @@ describe('millrace doctor', () => {
     const topics = { orders: { configs: { 'cleanup.policy': 'compact' } } }
     await using cluster = await createTestCluster({
       http: true,
-      tls: true,
       users: { shop: 'secret' },
       acls: [],
       topics,
