@@ -66,6 +66,7 @@ export class QueryGenerator {
       () => sql`select ${this.window()} from ${table} order by "offset"`,
       () => sql`select ${this.subquery(table)} from ${table} a order by "offset"`,
       () => this.join(table),
+      () => this.wholeRows(table),
       () => sql`select ${this.renamedCall()} from ${table} order by "offset"`,
     )
   }
@@ -81,6 +82,7 @@ export class QueryGenerator {
       () => sql`cast(${int} as ${this.pick(['int', 'integer', 'bigint', 'real'])}) / 2`,
       () => sql`cast(${text} as ${this.pick(['text', 'varchar'])})`,
       () => sql`cast(value->>'flag' as boolean)`,
+      () => sql`trim(${text}, 'a1')`,
       () => sql`trim(replace(${text}, ${this.pick(["'a'", "'1'", "''"])}, ' '))`,
       () => sql`${text} ${this.pick(['', 'not'])} ${{ ours: 'like', postgres: 'ilike' }} ${this.pattern()}`,
     )
@@ -89,11 +91,13 @@ export class QueryGenerator {
   /** The functions that PostgreSQL has under other names. */
   private renamedCall(): Sql {
     const seconds = sql`1769860800 + 1000003 * ${this.field('int', 'bigint')}`
-    const shift = this.pick(['-1 day', '+90 minutes', '-36 hours'])
+    const shift = this.pick(['-1 day', '+90 minutes', '-36 hours', '45 seconds'])
+    const unit = this.pick(['day', 'month', 'year'])
     const time = `${seconds.ours}, 'unixepoch', '${shift}'`
     const instant = `to_timestamp(${seconds.postgres}) at time zone 'UTC' + interval '${shift}'`
     const [ours, postgres] = this.pick<readonly [string, string]>([
       [`datetime(${time})`, `(${instant})::text`],
+      [`datetime(${time}, 'start of ${unit}')`, `date_trunc('${unit}', ${instant})::text`],
       [`date(${time})`, `(${instant})::date::text`],
       [`strftime('%Y-%m-%d %H:%M', ${time})`, `to_char(${instant}, 'YYYY-MM-DD HH24:MI')`],
       [`unixepoch(datetime(${time}))`, `extract(epoch from ${instant})`],
@@ -101,7 +105,7 @@ export class QueryGenerator {
       ["json_object('a', value->'list')", "replace(json_build_object('a', value->'list')::text, ' : ', ':')"],
       ["iif(value->>'flag', 1, 2)", "case when (value->>'flag')::boolean then 1 else 2 end"],
       [
-        `group_concat(value->>'decimal') over (order by "offset")`,
+        `group_concat(value->>'decimal'${this.pick(['', ", ','"])}) over (order by "offset")`,
         `string_agg(value->>'decimal', ',') over (order by "offset")`,
       ],
     ])
@@ -130,6 +134,7 @@ export class QueryGenerator {
       () =>
         sql`${this.pick(['lag', 'lead', 'first_value', 'last_value'])}(${number}) over (${order}, "offset" rows ${frame})`,
       () => sql`${this.pick(['rank', 'dense_rank'])}() over (${order})`,
+      () => sql`${this.pick(['lag', 'lead'])}(${number}, ${this.pick(['2', '1, 0'])}) over (${order}, "offset")`,
       () => sql`row_number() over (${order}, "offset")`,
     )
   }
@@ -141,9 +146,11 @@ export class QueryGenerator {
     return this.oneOf(
       () => sql`${outer} ${this.pick(['in', 'not in'])} (select ${inner} from ${table} where "offset" < a."offset")`,
       () => sql`exists (select 1 from ${table} where ${inner} > ${outer})`,
-      () => sql`(select count(distinct ${inner}) from ${table} where ${inner} <= ${outer})`,
+      () => sql`(select ${this.pick(['count', 'sum'])}(distinct ${inner}) from ${table} where ${inner} <= ${outer})`,
       () => sql`(select ${this.pick(['count', 'sum', 'max'])}(${typed('value', 'bigint')}) from ${list})`,
-      () => sql`2 in (select ${typed('e.value', 'bigint')} from ${list} where e.value is not null)`,
+      () => sql`2 in (select ${typed('e.value', 'bigint')} from ${list})`,
+      () => sql`(select count(*) from ${list})`,
+      () => sql`(select ${inner} from ${table} where "offset" < a."offset" order by "offset" desc limit 1)`,
     )
   }
 
@@ -155,8 +162,16 @@ export class QueryGenerator {
       () => sql`select "offset", position from ${table} ${kind} join (${other}) b ${on}`,
       () => sql`with b as (${other}) select "offset", position from ${table} ${kind} join b ${on}`,
       () =>
-        sql`select e.value, count(*) from ${table} a, ${elements("a.value->'list'")} group by 1 having count(e.value) > 0 order by 1`,
+        sql`select e.value, count(*) from ${table} a, ${elements("a.value->'list'")} group by 1 having count(*) > 1 order by 1 nulls first`,
+      () => sql`select count(*) from ${table} a ${kind} join ${table} b using ("offset") cross join ${table} c`,
     )
+  }
+
+  private wholeRows(table: string): Sql {
+    const rows = (): Sql =>
+      sql`select ${this.pick(['', 'distinct'])} ${this.field('int', 'bigint')} % ${this.pick(['3', '5'])} from ${table}`
+    const more = this.pick(['', sql`${this.pick(['union', 'union all', 'intersect', 'except'])} ${rows()}`])
+    return sql`${rows()} ${more} order by 1 nulls last ${this.pick(['', 'limit 3 offset 1'])}`
   }
 
   private integer(depth: number): Sql {

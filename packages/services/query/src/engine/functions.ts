@@ -59,9 +59,11 @@ export function addFunctions(db: DatabaseSync, onWarning: OnWarning): void {
       return toSqlBoolean(holds(displayValue(a), displayValue(b)))
     })
   }
-  add('like', (pattern, text) =>
-    pattern === null || text === null ? null : toSqlBoolean(isLike(toText(text), toText(pattern))),
-  )
+  add('like', (pattern, text) => {
+    if (typeof pattern === 'string' && /\\[%_\\]/.test(pattern))
+      onWarning(() => String.raw`A backslash in "like" is an ordinary character, unless you add escape '\'.`, 'escape')
+    return pattern === null || text === null ? null : toSqlBoolean(isLike(toText(text), toText(pattern)))
+  })
   add('like', (pattern, text, escape) =>
     pattern === null || text === null || escape === null
       ? null
@@ -89,7 +91,15 @@ export function addFunctions(db: DatabaseSync, onWarning: OnWarning): void {
 /** Where SQLite would silently give null or 0, these fail or add a note. */
 function addOperators(add: AddFunction, onWarning: OnWarning): void {
   add(FUNCTIONS.number, toNumber)
-  add(FUNCTIONS.integer, toInteger)
+  add(FUNCTIONS.integer, (value) => {
+    const integer = toInteger(value)
+    if (Math.abs(Number(value) % 1) >= 0.5)
+      onWarning(
+        () => `The cast of ${String(value)} is ${integer}, because it drops the fraction. Use round or floor first.`,
+        'fraction',
+      )
+    return integer
+  })
   add(FUNCTIONS.calculate, (a, operator, b) => calculate(a, operator as ArithmeticOperator, b))
   add(FUNCTIONS.divideFields, (left, right) => {
     const [a, b] = [toNumber(left), toNumber(right)]
@@ -104,7 +114,9 @@ function addOperators(add: AddFunction, onWarning: OnWarning): void {
   add(FUNCTIONS.round, roundDecimal)
   add(FUNCTIONS.frameKey, (value) => {
     const ms = typeof value === 'string' ? parseTime(value) : Number.NaN
-    return Number.isNaN(ms) ? toNumber(value) : ms
+    if (Number.isNaN(ms)) return toNumber(value)
+    onWarning(() => 'The distance of a range frame over dates or times is in milliseconds.', 'frame')
+    return ms
   })
   add(FUNCTIONS.condition, toCondition)
   add(FUNCTIONS.fieldText, fieldText)

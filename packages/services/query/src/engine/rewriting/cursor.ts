@@ -20,6 +20,11 @@ export class Cursor {
     return this.next.kind === 'end' || this.word() === ')' || this.word() === ';'
   }
 
+  /** Whether the next token is a name in square brackets. */
+  get isAtBracket(): boolean {
+    return this.source[this.next.at] === '['
+  }
+
   /** The next keyword or operator, or a later one; empty for any other token. */
   word(ahead = 0): string {
     const token = this.tokens[this.at + ahead]

@@ -7,6 +7,7 @@ import type { FieldPath } from '../../record-view.ts'
 import { parsePath } from '../../search/field-path.ts'
 import { tokenize } from '../../tokens.ts'
 import type { Cursor } from './cursor.ts'
+import type { Grouping } from './grouping.ts'
 import {
   asCondition,
   asNumber,
@@ -16,7 +17,6 @@ import {
   selectorCallSql,
   comparisonSql,
   concatSql,
-  constructName,
   givesDecimal,
   givesJson,
   hasDecimal,
@@ -30,6 +30,7 @@ import {
   nullSafeEqualSql,
   type Term,
 } from './terms.ts'
+import { constructName } from './verified.ts'
 
 /** Text, and maybe a collation, which SQLite treats as part of the path. */
 const WRITTEN = /^'((?:[^']|'')*)'( collate \S+)?$/
@@ -40,10 +41,14 @@ export interface StatementContext {
   readonly names: ShownNames
   /** Collects the functions, casts and keywords of the statement, by their names in `VERIFIED`. */
   readonly constructs: Set<string>
-  /** Whether a column may be a decimal, because the statement has such a cast. */
+  /** Whether a column may be a decimal, because the statement has such a cast or makes columns of fields. */
   readonly hasDecimals: boolean
   /** Reads a query, the definition of a window, or other clauses, up to the closing parenthesis. */
   clauses(): string
+  /** Reads a query that is used as a value. */
+  scalarQuery(): string
+  /** The grouping of the `select` that is being read. */
+  readonly grouping: Grouping
   /** Whether one of these has an index of its `joinKeySql`. */
   isKeyed(a: Term, b: Term): boolean
   /** Whether SQLite has to compare these itself. */
@@ -83,8 +88,11 @@ export class ExpressionRewriter {
 
   /** Stops before an operator with a lower precedence than `minPrecedence`. */
   read(minPrecedence = 0): Term {
+    const { grouping } = this.context
+    const start = grouping.position
     let term = this.operand(minPrecedence)
     for (;;) {
+      grouping.addExpression(term, start)
       const level = LEVEL_OF.get(this.cursor.word())
       if (level === undefined || level < minPrecedence) return term
       term = level === EQUALITY ? { sql: this.test(term), isCondition: true } : this.operation(term, level)
@@ -97,6 +105,10 @@ export class ExpressionRewriter {
     if (sign === 'collate') this.context.constructs.add(sign)
     if (sign === 'collate') return { sql: `${left.sql} collate ${cursor.take()}`, isCollated: true }
     const right = this.read(level + 1)
+    if (Object.hasOwn(OPERATORS, sign) && left.isCondition === true)
+      this.context.constructs.add('a chain such as a < b < c (it compares 1 or 0 with c)')
+    if (/^(?:and|or)$/.test(sign) && /^-?\d/.test(right.literal ?? ''))
+      this.context.constructs.add(`"${sign} ${right.sql}" (any number but 0 is true)`)
     if (Object.hasOwn(OPERATORS, sign))
       return { sql: comparisonSql(left, OPERATORS[sign] as Operator, right), isCondition: true }
     if (isArithmetic(sign)) return this.arithmetic(left, sign, right)
@@ -200,7 +212,7 @@ export class ExpressionRewriter {
 
   /** After an opening parenthesis. */
   private readParenthesized(): Term {
-    const parts = QUERY.test(this.cursor.word()) ? [{ sql: this.context.clauses(), isQuery: true }] : this.values()
+    const parts = QUERY.test(this.cursor.word()) ? [{ sql: this.context.scalarQuery(), isQuery: true }] : this.values()
     this.cursor.expect(')')
     const sql = `(${parts.map((part) => part.sql).join(', ')})`
     return parts.length === 1 ? { ...parts[0], sql } : { sql, parts }
@@ -242,6 +254,7 @@ export class ExpressionRewriter {
       name = cursor.next.text.toLowerCase()
       sql += `.${cursor.take()}`
     }
+    this.context.grouping.addColumn(name)
     return { sql, column: name }
   }
 
@@ -254,13 +267,15 @@ export class ExpressionRewriter {
     const name = cursor.take().toLowerCase()
     cursor.expect('(')
     const start = cursor.next
-    const given = this.values()
+    const given = context.grouping.ignoring(() => this.values())
     const column = findOwnColumn(cursor.since(start))
     cursor.expect(')')
     context.constructs.add(name)
     const values = given.map((one, at) =>
       at === 0 ? onlyJson(one) : pathInto(given[0] as Term, one, context.names).sql,
     )
+    // A list that is null has no elements, but SQLite gives a row for it.
+    if (name.endsWith('each')) values[0] = `iif(json_type(${values.join()}) = 'null', null, ${values[0]})`
     if (column === undefined) return `${name}(${values.join()})`
     if (position === 'joined')
       throw new RefusedExpression(
@@ -272,6 +287,7 @@ export class ExpressionRewriter {
 
   private call(name: string): Term {
     const { cursor, context } = this
+    const start = context.grouping.position
     const isDistinct = !cursor.accept('all') && cursor.accept('distinct')
     const given = cursor.word() === '*' || QUERY.test(cursor.word()) ? [] : this.values()
     const values = given.map((one, at) =>
@@ -279,19 +295,22 @@ export class ExpressionRewriter {
     )
     const rest = context.clauses()
     cursor.expect(')')
-    let clauses = ''
-    for (const word of ['filter', 'over'])
-      if (cursor.accept(word, '(')) {
-        clauses += ` ${word} (${context.clauses()})`
-        cursor.expect(')')
-      }
-    if (cursor.accept('over')) clauses += ` over ${cursor.take()}`
-    const call = { name, isDistinct, values, rest, clauses }
+    const filter = this.callClause('filter')
+    const window = this.callClause('over') || (cursor.accept('over') ? ` over ${cursor.take()}` : '')
+    const call = { name, isDistinct, values, rest, clauses: filter + window }
+    if (window === '') context.grouping.addCall(call, start)
     const isDecimal = givesDecimal(call)
     context.constructs.add(constructName(call))
     const [sql, text] = [selectorCallSql(call, (term) => term.sql), selectorCallSql(call, asText)]
     if (sql === null || text === null) return { sql: callSql(call), isCondition: name === 'exists', isDecimal }
     return { sql, text, isDecimal, isJson: /^(?:coalesce|ifnull)$/.test(name) && givesJson(values) }
+  }
+
+  private callClause(word: 'filter' | 'over'): string {
+    if (!this.cursor.accept(word, '(')) return ''
+    const sql = ` ${word} (${this.context.clauses()})`
+    this.cursor.expect(')')
+    return sql
   }
 }
 

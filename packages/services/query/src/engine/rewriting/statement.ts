@@ -1,10 +1,11 @@
 // SQLite compares text byte by byte, and Node has no API for custom collations. So a statement is parsed again, and whatever compares, sorts or groups in it
 // is handed to the functions of `functions.ts`. All else is copied, and the values stay as the records have them.
 import { FUNCTIONS } from '../functions.ts'
-import type { ShownNames } from '../messages.ts'
+import { COLUMNS, type ShownNames } from '../messages.ts'
 import { Cursor } from './cursor.ts'
 import { ExpressionRewriter, type StatementContext } from './expressions.ts'
-import { asCondition, DECIMAL_TYPE, isRandom, sortKeySql, type Term } from './terms.ts'
+import { Grouping, normalize } from './grouping.ts'
+import { asCondition, DECIMAL_TYPE, isRandom, RefusedExpression, sortKeySql, type Term } from './terms.ts'
 import { SPECIAL_CLAUSE } from './verified.ts'
 
 export interface RewriteResult {
@@ -45,6 +46,13 @@ interface Query {
   first: readonly Item[] | null
   last: readonly Item[]
   isCompound: boolean
+  isDistinct: boolean
+  /** Whether its last `select` gives at most one row. */
+  givesOneRow: boolean
+}
+
+function newQuery(): Query {
+  return { first: null, last: [], isCompound: false, isDistinct: false, givesOneRow: false }
 }
 
 const AFTER_ITEM = /^(?:,|from|where|group|having|window|order|limit|union|intersect|except)$/
@@ -58,6 +66,7 @@ class StatementRewriter implements StatementContext {
   readonly constructs = new Set<string>()
   readonly hasDecimals: boolean
   readonly names: ShownNames
+  grouping = new Grouping()
   /** The names that the statement has given to other values so far. */
   private readonly aliases = new Set<string>()
   private readonly cursor: Cursor
@@ -69,7 +78,7 @@ class StatementRewriter implements StatementContext {
 
   constructor(sql: string, indexed: ReadonlySet<string>, keyed: ReadonlySet<string>, names: ShownNames) {
     this.names = names
-    this.hasDecimals = DECIMAL_TYPE.test(sql)
+    this.hasDecimals = DECIMAL_TYPE.test(sql) || mayHaveFieldColumns(sql)
     this.cursor = new Cursor(sql)
     this.expressions = new ExpressionRewriter(this.cursor, this)
     this.indexed = indexed
@@ -88,12 +97,40 @@ class StatementRewriter implements StatementContext {
     return true
   }
 
-  clauses(): string {
-    const query: Query = { first: null, last: [], isCompound: false }
+  clauses(query = newQuery()): string {
+    if (!/^(?:select|with)$/.test(this.cursor.word()) && !this.cursor.isAtEnd && hasDistance(this.cursor, 1))
+      throw new RefusedExpression(
+        'A range frame with a distance cannot take its order from a named window. Write "order by" before "range".',
+      )
+    const outer = this.grouping
     let sql = ''
     while (!this.cursor.isAtEnd)
       sql = this.cursor.accept('order', 'by') ? this.withOrderBy(sql, query) : `${sql} ${this.clause(query)}`
+    this.endSelect(query)
+    this.grouping = outer
     return sql
+  }
+
+  scalarQuery(): string {
+    const query = newQuery()
+    const sql = this.clauses(query)
+    if ((query.isCompound || !query.givesOneRow) && !/ limit 1(?: offset .*)?$/i.test(sql))
+      this.constructs.add('a subquery that may give several rows (only the first one is used)')
+    return sql
+  }
+
+  private endSelect(query: Query): void {
+    if (query.first === null) return
+    query.givesOneRow ||= this.grouping.givesOneRow
+    for (const name of this.grouping.ungrouped())
+      if (this.aliasedItem(name, query) === undefined)
+        this.constructs.add(`the ungrouped column ${name} (it comes from one row of each group)`)
+  }
+
+  /** The column of the result that a name stands for in an expression, where a topic's column has precedence. */
+  private aliasedItem(name: string | undefined, { last }: Query): Item | undefined {
+    if (this.readsOnlyTopics && COLUMNS.some((column) => column === name)) return undefined
+    return last.find((item) => item?.isNamed === true && item.name === name && item.term.column !== name)
   }
 
   /** Reads a keyword with its expressions, or copies a token. */
@@ -101,10 +138,11 @@ class StatementRewriter implements StatementContext {
     const { cursor, expressions } = this
     const word = cursor.word()
     if (word === 'select') return this.select(query)
-    if (/^(?:where|on|having)$/.test(word)) return `${cursor.take()} ${asCondition(expressions.read())}`
+    const condition = (): string => `${cursor.take()} ${asCondition(expressions.read())}`
+    if (word === 'where' || word === 'on') return this.grouping.ignoring(condition)
+    if (word === 'having') return condition()
     if (word === 'values') return `${cursor.take()} ${cursor.list(() => expressions.read().sql).join(', ')}`
-    if (cursor.accept('group', 'by'))
-      return `group by ${cursor.list(() => this.groupKey(expressions.read(), query)).join()}`
+    if (cursor.accept('group', 'by')) return `group by ${cursor.list(() => this.readGroupKey(query)).join()}`
     if (cursor.accept('partition', 'by'))
       return `partition by ${cursor.list(() => sortKeySql(expressions.read())).join()}`
     if (/^jsonb?_(?:each|tree)$/.test(word) && cursor.word(1) === '(')
@@ -117,15 +155,21 @@ class StatementRewriter implements StatementContext {
     }
     query.isCompound ||= /^(?:union|intersect|except)$/.test(word)
     if (SPECIAL_CLAUSE.test(word)) this.constructs.add(word)
+    if (word === 'using' && !this.readsOnlyTopics) this.constructs.add('"using" with a subquery (5 does not match "5")')
     return cursor.take()
   }
 
   private select(query: Query): string {
     const { cursor } = this
+    this.endSelect(query)
+    this.grouping = new Grouping()
+    query.isDistinct = cursor.word(1) === 'distinct'
     const start = `${cursor.take()} ${/^(?:distinct|all)$/.test(cursor.word()) ? cursor.take() : ''}`
     const items = cursor.list(() => this.item())
     query.last = items.map(({ item }) => item)
     query.first ??= query.last
+    query.givesOneRow = cursor.word() !== 'from'
+    if (query.last.includes(null)) this.grouping.addColumn('*')
     return `${start} ${items.map(({ sql }) => sql).join(', ')}`
   }
 
@@ -137,6 +181,7 @@ class StatementRewriter implements StatementContext {
       return { sql: cursor.take() + cursor.take() + cursor.take(), item: null }
     const start = cursor.next
     const term = this.expressions.read()
+    if (cursor.isAtBracket) this.constructs.add('[…] after a value (it names the column, and selects no element)')
     if (cursor.accept('as') || !(cursor.isAtEnd || AFTER_ITEM.test(cursor.word()))) {
       const name = cursor.next.text.toLowerCase()
       if (name !== term.column) this.aliases.add(name)
@@ -154,7 +199,7 @@ class StatementRewriter implements StatementContext {
   private withOrderBy(before: string, query: Query): string {
     const { cursor } = this
     const terms = cursor.list(() => {
-      const term = this.expressions.read()
+      const term = this.readOrderTerm(query)
       let direction = ''
       while (DIRECTION.test(cursor.word())) direction += ` ${cursor.take()}`
       return { term, direction }
@@ -171,6 +216,25 @@ class StatementRewriter implements StatementContext {
       return `${before} ${by([])}`
     }
     return `select * from (${before}) ${by(names.map((name) => sortKeySql({ sql: quoteIdentifier(name as string) })))}`
+  }
+
+  private readOrderTerm({ last, isCompound, isDistinct }: Query): Term {
+    const start = this.grouping.position
+    const term = this.expressions.read()
+    const isSelected = last.some(
+      (item) => item === null || item.name === term.column || normalize(item.term) === normalize(term),
+    )
+    if (isSelected || isCompound) this.grouping.ignoreSince(start)
+    else if (isDistinct && term.literal === undefined)
+      this.constructs.add('"select distinct" in the order of another column (it comes from one of the equal rows)')
+    return term
+  }
+
+  private readGroupKey(query: Query): string {
+    const term = this.expressions.read()
+    const item = /^\d+$/.test(term.sql) ? itemAt(query.last, term.sql) : this.aliasedItem(term.column, query)
+    for (const key of [term, item?.term ?? term]) this.grouping.addKey(key)
+    return this.groupKey(term, query)
   }
 
   private groupKey(term: Term, { last }: Query): string {
@@ -190,9 +254,14 @@ class StatementRewriter implements StatementContext {
   }
 }
 
-/** Whether a frame such as `range 5 preceding` comes next. */
-function hasDistance(cursor: Cursor): boolean {
-  const frame = Array.from({ length: 6 }, (_, ahead) => cursor.word(ahead)).join(' ')
+/** Whether a subquery or `json_each` may turn a field into a column. */
+function mayHaveFieldColumns(sql: string): boolean {
+  return /_(?:each|tree)\b/i.test(sql) || (/\(\s*select\b/i.test(sql) && /->|_extract\b/i.test(sql))
+}
+
+/** Whether a frame such as `range 5 preceding` comes after the next `skipped` tokens. */
+function hasDistance(cursor: Cursor, skipped = 0): boolean {
+  const frame = Array.from({ length: 6 }, (_, ahead) => cursor.word(skipped + ahead)).join(' ')
   return /^range (?!(?:between (?:unbounded preceding|current row) and )?(?:unbounded|current)\b)/.test(frame)
 }
 

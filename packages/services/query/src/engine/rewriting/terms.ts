@@ -240,12 +240,6 @@ export function givesDecimal({ name, values, rest }: Call): boolean {
   return name === 'cast' ? DECIMAL_TYPE.test(rest) : KEEPS_TYPE.test(name) && hasDecimal(values)
 }
 
-/** The name of a call in `VERIFIED`. SQLite ignores the size of a type, so only that of a decimal is omitted. */
-export function constructName({ name, rest }: Call): string {
-  if (name !== 'cast') return name
-  return `cast ${(DECIMAL_TYPE.exec(rest)?.[0] ?? rest).trim().toLowerCase().replace(' ( ', '(')}`
-}
-
 function castOperand(term: Term, type: string): string {
   if (/text|char|clob/i.test(type)) return asText(term)
   if (/bool/i.test(type)) return asCondition(term)

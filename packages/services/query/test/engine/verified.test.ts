@@ -1,0 +1,65 @@
+import { DatabaseSync } from 'node:sqlite'
+import { expect, it } from 'vitest'
+import { addFunctions } from '../../src/engine/functions.ts'
+import { rewriteStatement } from '../../src/engine/rewriting/statement.ts'
+import { VERIFIED } from '../../src/engine/rewriting/verified.ts'
+
+function run(statement: string): { readonly cells: readonly unknown[]; readonly notes: string } {
+  using db = new DatabaseSync(':memory:')
+  const { sql, constructs } = rewriteStatement(statement, new Set())
+  const notes = [...constructs].filter((name) => !VERIFIED.has(name))
+  addFunctions(db, (sentence) => notes.push(sentence()))
+  db.exec(`
+    create table t (offset integer, time text, key text, value text);
+    insert into t values
+      (0, '2026-01-30 12:00:00.000', 'a_1', '{"n":5,"price":"19.99","tags":[1,2]}'),
+      (1, '2026-01-31 12:00:00.000', 'a_1', '{"n":2,"id":"5","tags":null}')`)
+  const rows = db.prepare(sql).all()
+  return { cells: rows.flatMap((row) => Object.values(row)), notes: notes.join() }
+}
+
+it.each([
+  ['select key, value from t group by key', 'ungrouped column value'],
+  ['select * from t group by key', 'ungrouped column *'],
+  ['select key, count(*) from t union all select 1, 2', 'ungrouped column key'],
+  ["select value->>'n', value->>'id' from t group by 1", 'ungrouped column value'],
+  ["select value->>'n' as key, count(*) from t group by key", 'ungrouped column value'],
+  ['select key from t group by key order by time desc', 'ungrouped column time'],
+  ['select key, sum(offset) over () from t group by key', 'ungrouped column offset'],
+  ['select distinct key from t order by time desc', 'select distinct'],
+  ["select (select value->>'n' from t u where u.key = t.key) from t", 'several rows'],
+  ['select 1 from t where offset = (select max(offset) from t group by key)', 'several rows'],
+  ["select 1 from t where 1 < value->>'n' < 3", 'a chain'],
+  ['select 1 from t where offset = 0 or 2', 'or 2'],
+  ["select value->'tags'[0] from t", 'selects no element'],
+  ["select 1 from (select value->>'n' id from t) join (select value->>'id' id from t) using (id)", 'using'],
+  ["select max(value->>'n', value->>'id') from t", 'max with 2 arguments'],
+  ["select date(time, '+1 month') from t", "'+1 month'"],
+  ["select cast(value->>'price' * 100 as integer) from t", 'is 1998'],
+  ["with o as (select value->>'n' as n from t) select sum(n) / count(*) from o", '7 / 2 is 3'],
+  ["select sum(e.value) / count(*) from t, json_each(t.value, '$.tags') e", '3 / 2 is 1'],
+  ['select count(*) over (order by date(time) range 6 preceding) from t', 'milliseconds'],
+  [String.raw`select 1 from t where key like 'a\_%'`, 'backslash'],
+])('%s has a note', (sql, note) => expect(run(sql).notes).toContain(note))
+
+it.each([
+  "select value->>'n' as n, count(*) c, true from t where offset >= 0 group by n having c > 0 order by c + 1, n",
+  `select 'n: ' || t.value->>'n', "key" from t group by (VALUE->>'n'), t.key order by max(time)`,
+  'select key, max(time) as time, count(*) filter (where offset > 0) from t group by 1 order by time',
+  'select date(time), sum(count(*)) over (order by date(time)) from t group by 1',
+  "select key, group_concat(value, ';' order by time), (select max(time) from t) from t group by key",
+  "select e.key, count(*) from t join t u on t.time = u.time, json_each(t.value->'tags') e group by 1",
+  'select key, count(*) over () range from t union all select null, count(*) from t order by key',
+  'select key, (select 1), (select value from t order by time desc limit 1) from t',
+  'select distinct t.key, date(t.time) from t join t u using (key) order by date(t.time), 1',
+  "select datetime('now', '-10 minutes'), cast(round(value->>'price' * 100) as integer) from t",
+])('%s has no note', (sql) => expect(run(sql).notes).toBe(''))
+
+it.each(["t.value->'tags'", "t.value->>'tags'", "t.value, '$.tags'"])('json_each(%s) has no row for null', (list) => {
+  expect(run(`select e.value from t, json_each(${list}) e`).cells).toEqual([1, 2])
+})
+
+it('a distance is refused where it would be applied to the sort key of a named window', () => {
+  expect(() => run('select count(*) over (w range 1 preceding) from t window w as (order by offset)')).toThrow('named')
+  expect(run('select count(*) over w from t window w as (order by offset range 1 preceding)').cells).toEqual([1, 2])
+})
