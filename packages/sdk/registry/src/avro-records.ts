@@ -2,6 +2,7 @@
 import { type AvroField, defaultBytes } from '@millrace/schema-model'
 import type * as Avsc from 'avsc'
 import { rememberFailure, createResolver, type ResolverOptions } from './avro-resolvers.ts'
+import { unknownFieldCheck } from './avro-unknown-fields.ts'
 import { isOpaque, withoutMap } from './maps.ts'
 
 export type Library = Omit<typeof Avsc, 'default'>
@@ -77,7 +78,7 @@ export function recordMethods(record: Type, fields: readonly RecordField[]): obj
   const each = (line: (at: number, name: string) => string): string =>
     fields.map(({ name }, at) => line(at, name)).join('\n')
   const written = (at: number, name: string): string =>
-    `const v${at} = ${name in Object.prototype ? `f${at}.readValue(value)` : `value[${JSON.stringify(name)}]`}; if (v${at} === undefined) f${at}.writeDefault(tap); else t${at}._write(tap, v${at});`
+    `const v${at} = ${name in Object.prototype ? `f${at}.readValue(value)` : `value[${JSON.stringify(name)}]`}; if (v${at} === undefined) { f${at}.writeDefault(tap); hasDefaults = true } else t${at}._write(tap, v${at});`
   return {
     fields,
     _fieldsByName: Object.setPrototypeOf(Object.fromEntries(fields.map((field) => [field.name, field])), null),
@@ -90,8 +91,13 @@ export function recordMethods(record: Type, fields: readonly RecordField[]): obj
       each((at) => `t${at}._skip(tap);`),
     ),
     _write: compileFunction(
-      { ...parts, toRecord: [(value: unknown) => toRecord(value, fields)] },
-      `if (value?.constructor !== Object && (value = toRecord0(value)) === null) throw new Error('a record must be an object');${each(written)}`,
+      {
+        ...parts,
+        toRecord: [(value: unknown) => toRecord(value, fields)],
+        check: [unknownFieldCheck(record.name ?? '', fields)],
+      },
+      `if (value?.constructor !== Object && (value = toRecord0(value)) === null) throw new Error('a record must be an object');
+      let hasDefaults = false; ${each(written)} if (hasDefaults) check0(value)`,
     ),
     _check: checker(record, fields),
     _update: (resolver: { _read: unknown }, writer: Type, options: ResolverOptions): void => {

@@ -4,7 +4,7 @@ import type * as Avsc from 'avsc'
 import { AvroCompiler, type LogicalClass, type LogicalTypes } from './avro-compiler.ts'
 import type { InnerType, Library } from './avro-records.ts'
 import { createResolver, type ResolverOptions } from './avro-resolvers.ts'
-import { isOpaque, withoutMap } from './maps.ts'
+import { hidesContent, withoutMap } from './maps.ts'
 import { toEnumerable } from './mismatch.ts'
 import { resolvedReferences } from './references.ts'
 import type { Schema } from './schemas.ts'
@@ -131,7 +131,7 @@ const MAP = {
   _check: {
     value(this: InnerType, ...[value, ...rest]: Parameters<InnerType['_check']>): boolean {
       const map = withoutMap(value)
-      if (!isOpaque(map)) return (Object.getPrototypeOf(this) as InnerType)._check(map, ...rest)
+      if (!hidesContent(map)) return (Object.getPrototypeOf(this) as InnerType)._check(map, ...rest)
       const [, hook] = rest
       hook?.(value, this)
       return false
@@ -209,6 +209,11 @@ function readLong(bytes: Buffer): number | bigint {
   return Number.isSafeInteger(number) ? number : long
 }
 
+/** `new Date(2026, 0, 31)` and database drivers give a day as its local midnight, which can be 30 January in UTC. */
+export function isDayBeforeInUtc(date: Date): boolean {
+  return date.getDate() !== date.getUTCDate() && new Date(date).setHours(0, 0, 0, 0) === date.getTime()
+}
+
 function dateTypes(avsc: Library): Record<string, LogicalClass> {
   /** A `Date`, stored as a number of units since the Unix epoch. */
   const dateType = (unitMs: number): LogicalClass =>
@@ -221,6 +226,7 @@ function dateTypes(avsc: Library): Record<string, LogicalClass> {
       }
       protected override _toValue(date: unknown): number | bigint | undefined {
         if (!(date instanceof Date) || Number.isNaN(date.getTime())) return undefined
+        if (unitMs === DAY_MS && isDayBeforeInUtc(date)) return undefined
         const ms = date.getTime()
         if (unitMs >= 1) return Math.floor(ms / unitMs)
         return Number.isSafeInteger(ms * 1000) ? ms * 1000 : BigInt(ms) * 1000n

@@ -1,6 +1,7 @@
 import { argument, errorMessage } from '@millrace/base'
+import { types } from 'node:util'
 import { SchemaError } from './errors.ts'
-import { isOpaque, withoutMap } from './maps.ts'
+import { hidesContent, withoutMap } from './maps.ts'
 
 /** An integer with this many digits may not be exact as a number. */
 const LONG_NUMBER = /\d{16}/
@@ -25,18 +26,33 @@ export function stringifyExactly(value: unknown): string {
   }
 }
 
-/** Like the faster `stringifyExactly`, but writes the entries of a `Map`, and refuses what else would become `{}`. */
-export function stringifyWithMaps(value: unknown): string {
-  return JSON.stringify(value, (key, given: unknown) => {
-    const part = withoutMap(given)
-    // JSON does have the content of a boxed primitive.
-    if (isOpaque(part) && JSON.stringify(part) === '{}')
-      throw new SchemaError(
-        `${key || 'the value'} is ${argument.describeValue(part)}, which would be written as {}`,
-        'Convert it to a plain object or a list, or give its class a toJSON method.',
-      )
-    return typeof part === 'bigint' ? rawJson(part) : part
-  })
+/** Like `stringifyExactly`, but writes the entries of a `Map`, and refuses a part whose content would be lost. */
+export function stringifyWhole(value: unknown): string {
+  // This throws for a cycle, which `isPlainJson` would follow.
+  const text = stringifyExactly(value)
+  return isPlainJson(value) ? text : (JSON.stringify(value, wholePart) ?? text)
+}
+
+/** Whether a value needs no replacer, which takes several times as long. */
+function isPlainJson(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null) return !isInfinite(value)
+  if ('toJSON' in value) return value instanceof Date
+  if (Array.isArray(value)) return value.every(isPlainJson)
+  return !(value instanceof Map) && !hidesContent(value) && Object.values(value).every(isPlainJson)
+}
+
+function wholePart(key: string, given: unknown): unknown {
+  const part = withoutMap(given)
+  if (isInfinite(part) || (hidesContent(part) && !types.isBoxedPrimitive(part)))
+    throw new SchemaError(
+      `${key || 'the value'} is ${argument.describeValue(part)}, whose content would be lost in JSON`,
+      'Convert it to a plain object, a list, a string or null, or give its class a toJSON method.',
+    )
+  return typeof part === 'bigint' ? rawJson(part) : part
+}
+
+export function isInfinite(value: unknown): value is number {
+  return value === Infinity || value === -Infinity
 }
 
 /** `JSON.rawJSON`, which TypeScript does not know yet. */

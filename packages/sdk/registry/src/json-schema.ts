@@ -2,7 +2,7 @@ import { errorMessage } from '@millrace/base'
 import type { Ajv, ValidateFunction } from 'ajv'
 import type { FormatName } from 'ajv-formats'
 import { SchemaError } from './errors.ts'
-import { parseExactly, stringifyExactly, stringifyWithMaps } from './exact-json.ts'
+import { parseExactly, stringifyWhole } from './exact-json.ts'
 import { knownDraft } from './json-drafts.ts'
 import type { Decoder, Encoder, SchemaLanguage } from './schema-format.ts'
 import { parseJson, type Schema } from './schemas.ts'
@@ -129,8 +129,7 @@ function withoutFragment(uri: string): string {
 
 function encoder<T>(validate: ValidateFunction, id: number): Encoder<T> {
   return (value) => {
-    const plain = stringifyExactly(value)
-    const text = plain.includes('{}') ? stringifyWithMaps(value) : plain
+    const text = stringifyWhole(value)
     // Consumers validate the text, which getters, `toJSON`, dates and maps make different from the value.
     if (!validate(JSON.parse(text))) throw mismatch('the value does not match its', validate)
     const bytes = Buffer.allocUnsafe(PREFIX_BYTES + Buffer.byteLength(text))

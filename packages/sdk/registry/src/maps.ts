@@ -1,6 +1,11 @@
-/** Converts a `Map` to an object with its entries. Other values are unchanged. */
+const OBJECT_TAG = '[object Object]'
+
+/** Converts a `Map` to an object with its entries. Other values, and a `Map` that would lose keys, are unchanged. */
 export function withoutMap<T>(value: T): T {
-  return value instanceof Map ? (Object.fromEntries(value) as T) : value
+  if (!(value instanceof Map)) return value
+  const object = Object.fromEntries(value) as object
+  const keepsKeys = Object.keys(object).length === value.size && (!(OBJECT_TAG in object) || value.has(OBJECT_TAG))
+  return keepsKeys ? (object as T) : value
 }
 
 /**
@@ -10,8 +15,13 @@ export function withoutMap<T>(value: T): T {
 export function isOpaque(value: unknown): boolean {
   if (typeof value !== 'object' || value === null || isPlain(value) || Array.isArray(value)) return false
   if (Object.keys(value).length > 0) return false
-  if (Object.prototype.toString.call(value) !== '[object Object]') return true
+  if (Object.prototype.toString.call(value) !== OBJECT_TAG) return true
   return hiddenNames(value).some((name) => Reflect.get(value, name) !== undefined)
+}
+
+/** Whether the enumerable properties of a value lack its content. Those of an error can have only its `code`. */
+export function hidesContent(value: unknown): boolean {
+  return isOpaque(value) || (value instanceof Error && value.message !== '' && !Object.keys(value).includes('message'))
 }
 
 function isPlain(value: object): boolean {

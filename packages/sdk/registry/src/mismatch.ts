@@ -1,5 +1,5 @@
 import { argument } from '@millrace/base'
-import { isOpaque, withoutMap } from './maps.ts'
+import { hidesContent, withoutMap } from './maps.ts'
 import { Decimal } from './values/decimal.ts'
 
 /** A part of a value that its schema does not allow. */
@@ -22,7 +22,7 @@ export function mismatch(expected: string, value: unknown): SchemaMismatch {
 /** Like `withoutMap`, for a writer that enumerates properties. Throws a `SchemaMismatch` if that would lose the content. */
 export function toEnumerable<T>(value: T): T {
   const object = withoutMap(value)
-  if (isOpaque(object)) throw mismatch('a plain object or a Map', value)
+  if (hidesContent(object)) throw mismatch('a plain object or a Map with string keys', value)
   return object
 }
 

@@ -1,4 +1,4 @@
-import { afterAll, describe, expect, test } from 'vitest'
+import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { SchemaError, schemaRegistry } from '../src/index.ts'
 import { FakeRegistry } from './fake-registry.ts'
 import { decode, encode } from './round-trip.ts'
@@ -9,7 +9,11 @@ const registry = schemaRegistry({ url: server.url })
 
 const protobuf = (text: string) => registry.protobuf<object>({ schema: `syntax = "proto3"; ${text}` })
 const record = (name: string, field: object) => ({ type: 'record', name, fields: [field] })
-const avro = (type: object) => registry.avro<object>({ schema: JSON.stringify(record('M', { name: 'part', type })) })
+const avro = (type: object) =>
+  registry.avro<object>({
+    schema: JSON.stringify(record('M', { name: 'part', type })),
+    subjectNameStrategy: () => JSON.stringify(type).replaceAll(/\W/g, ''),
+  })
 
 class Private {
   readonly #id = 7
@@ -54,6 +58,13 @@ describe.each([
     for (const part of [...parts, ...(readsGetters ? [] : [new Private()])])
       await expect(encode(format, { part }, context)).rejects.toThrow(SchemaError)
   })
+
+  test.each([
+    ['an error with a code', Object.assign(new Error('refused'), { code: 7 })],
+    ['a Map with objects as keys', new Map([1, 2].map((id) => [{ id }, id]))],
+  ])('is not written from a part of %s', async (_, part) => {
+    await expect(encode(format, { part }, context)).rejects.toThrow(SchemaError)
+  })
 })
 
 test('two fields of a oneof are refused, because readers keep only one', async () => {
@@ -68,4 +79,37 @@ test('a consumer that names the package of its message refuses that of another p
   const schema = 'syntax = "proto3"; package v1; message Order { int32 id = 1; }'
   await expect(decode(registry.protobuf({ schema, message: 'v1.Order' }), bytes)).rejects.toThrow('is a v2.Order')
   expect(await decode(registry.protobuf({ schema, message: 'Order' }), bytes)).toEqual({ id: 9 })
+})
+
+test('Avro selects from a larger object, but writes no default in place of its content', async () => {
+  const fields = ['id', 'user_name', 'line2'].map((name) => ({
+    name,
+    aliases: [`old_${name}`],
+    type: 'int',
+    default: 0,
+  }))
+  const format = avro(['null', { type: 'record', name: 'User', fields }])
+  for (const name of ['userName', 'user_nmae', 'old_user_name'])
+    await expect(encode(format, { part: { id: 1, [name]: 2 } })).rejects.toThrow('did you mean user_name?')
+  await expect(encode(format, { part: { User: { id: 1 } } })).rejects.toThrow('none of the fields of User')
+  const part = { user_name: 1, userName: 1, line3: 3, password: 'secret' }
+  expect(await decode(format, await encode(format, { part }))).toEqual({ part: { id: 0, user_name: 1, line2: 0 } })
+})
+
+test('Avro does not write a local midnight as the day before', async () => {
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const format = avro(['null', { type: 'int', logicalType: 'date' }])
+  vi.stubEnv('TZ', 'Europe/Berlin')
+  await expect(encode(format, { part: new Date(2026, 0, 31) })).rejects.toThrow('the day before in UTC')
+  const days = [new Date('2026-01-31'), new Date('2026-01-31T23:30Z'), new Date('2026-01-31T00:00-05:00')]
+  for (const zone of ['Europe/Berlin', 'America/New_York']) {
+    vi.stubEnv('TZ', zone)
+    for (const part of days) expect(await decode(format, await encode(format, { part }))).toEqual({ part: days[0] })
+  }
+})
+
+test('JSON does not write an infinite number as null', async () => {
+  await expect(encode(registry.json({ schema: {} }), [{ limit: -Infinity }])).rejects.toThrow('limit is -Infinity')
+  const text = registry.jsonText({ type: 'JSON', schema: {} })
+  expect(await decode(text, await encode(text, '[1e999]'))).toBe('[1e999]')
 })

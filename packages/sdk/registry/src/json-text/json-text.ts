@@ -2,6 +2,7 @@ import { argument, errorMessage } from '@millrace/base'
 import { isUtf8 } from 'node:buffer'
 import { avroLanguage, type AvroOptions, compileAvro } from '../avro.ts'
 import { SchemaError } from '../errors.ts'
+import { isInfinite } from '../exact-json.ts'
 import { loadJsonSchema } from '../json-schema.ts'
 import { SchemaMismatch } from '../mismatch.ts'
 import { loadProtobuf, type ProtobufOptions } from '../protobuf.ts'
@@ -92,7 +93,7 @@ async function exactJson(options: ExactOptions): Promise<ExactLanguage> {
       const check = language.encoder(schema, id)
       return (text) => {
         const exact = Buffer.from(valueText(parseText(text)))
-        return Buffer.concat([check(JSON.parse(text)).subarray(0, PREFIX_BYTES), exact])
+        return Buffer.concat([check(JSON.parse(text, withoutInfinity)).subarray(0, PREFIX_BYTES), exact])
       }
     },
     decoder: (writer, reader) => {
@@ -105,6 +106,11 @@ async function exactJson(options: ExactOptions): Promise<ExactLanguage> {
       }
     },
   }
+}
+
+/** A number such as 1e999 is written with its digits, so the check must not refuse it as infinite. */
+function withoutInfinity(_key: string, value: unknown): unknown {
+  return isInfinite(value) ? null : value
 }
 
 function parseText(text: string): RecordValue {
