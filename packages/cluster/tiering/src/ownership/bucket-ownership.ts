@@ -214,6 +214,7 @@ export class BucketOwnership {
     const removalUs = Math.min(leaseMs, announcedMs) * 1000 * REMOVAL_LEASE_SHARE
     const isRecent = heartbeat !== null && Math.abs(world.clock.wallMs() - heartbeat.wallMs) < leaseMs / 3
     if (isRecent && this.shareHeartbeat(listed, heartbeat)) return
+    this.postponedGeneration = null
     this.raiseGeneration(() => {
       if (isRecent && heartbeat.generation === tierGeneration(image)) return this.grant(listed)
       const sentUs = world.clock.monotonicUs()

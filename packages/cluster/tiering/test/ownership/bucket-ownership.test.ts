@@ -1,78 +1,18 @@
-import { type Clock, Draw, ErrorCode, IoError, randomUuid, withDeadlines } from '@millrace/base'
-import { SeededRandom } from '@millrace/runtime'
-import { FAULTLESS_BUCKET, SimBucket, testWorld } from '@millrace/sim-world'
+import { IoError, type ObjectCall, type ObjectDone } from '@millrace/base'
+import { FAULTLESS_BUCKET, SimBucket } from '@millrace/sim-world'
 import { expect, test, vi } from 'vitest'
-import { Bucket, BucketOwnership, ownedStore, ownerName, snapshotKey, snapshotsIn, Takeover } from '../../src/index.ts'
+import { ownerName, snapshotKey, snapshotsIn } from '../../src/index.ts'
+import { decodeHeartbeat, encodeHeartbeat, heartbeatKey } from '../../src/ownership/heartbeat.ts'
 import { claimKey, ownersIn } from '../../src/ownership/owners.ts'
+import { LEASE_MS, scene } from './scene.ts'
 
-const LEASE_MS = 600
 const CLAIM = 'c'.repeat(22)
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: 30 * Number(process.env['MILLRACE_DEPTH'] ?? 1) }, (_, at) => FIRST + at)
 
-function scene(seed = 0, leaseMs = LEASE_MS) {
-  const random = new SeededRandom(`ownership ${seed}`)
-  const world = testWorld()
-  const { time } = world
-  const newBucket = () => new SimBucket({ schedule: time.schedule, random })
-  const bucket = newBucket()
-  const connect = (to = bucket) => withDeadlines(to.store(time.incarnation), time, 500_000)
-  /** What the controller of each cluster has recorded, by token. */
-  const claims = new Map<string, string>()
-  const generations = new Map<string, number>()
-  const broker = (tierOwner = randomUuid(random), to = bucket) => {
-    // The image lags behind the controller until the broker asks.
-    let generation = 0
-    const image = {
-      tierOwner,
-      topics: new Map(),
-      table: (): Map<string, never> => new Map([['', { generation } as never]]),
-      get tierClaim() {
-        return claims.get(tierOwner) ?? null
-      },
-    }
-    const parts = { world, image, store: connect(to), leaseMs }
-    const ownership = new BucketOwnership(parts, {
-      proposeClaim: (claim) => void time.after(5000, () => claims.set(tierOwner, image.tierClaim ?? claim)),
-      proposeGeneration: (next, done) =>
-        void time.after(5000, () => {
-          if (next === (generations.get(tierOwner) ?? 0) + 1) generations.set(tierOwner, next)
-          generation = generations.get(tierOwner) ?? 0
-          done(ErrorCode.NONE)
-        }),
-    })
-    ownership.start()
-    return { image, ownership, unguarded: parts.store, store: ownedStore(parts, ownership), token: tierOwner }
-  }
-  const takeover = (token: string, clock: Clock = time) =>
-    new Takeover({ bucket: new Bucket(connect(), world), clock, token, progress: () => {} })
-  /** Runs virtual time until the promise is settled, and returns whether it was fulfilled. */
-  const succeeds = async (promise: Promise<unknown>): Promise<boolean> => {
-    const outcomes: boolean[] = []
-    promise.then(
-      () => outcomes.push(true),
-      () => outcomes.push(false),
-    )
-    while (outcomes.length === 0) {
-      time.pass(10)
-      await new Promise(setImmediate)
-    }
-    return outcomes[0] === true
-  }
-  const saveSnapshot = (counter: number, token: string) =>
-    bucket.objects.set(snapshotKey(ownerName({ counter, token }), 1, token), new Uint8Array(1))
-  return {
-    time,
-    bucket,
-    newBucket,
-    claims,
-    generations,
-    broker,
-    saveSnapshot,
-    takeover,
-    succeeds,
-    draw: new Draw(random),
-  }
+function failCall(key: string, done: ObjectDone<never>): ObjectCall {
+  done(new IoError('EAGAIN', key, 'try again'), undefined as never)
+  return { cancel: () => {} }
 }
 
 test('a wiped cluster changes nothing in the bucket of its predecessor, and says what to do', () => {
@@ -358,4 +298,48 @@ test('many busy brokers share their heartbeats, and keep their leases', () => {
   workFor(120)
   expect(puts.flatMap(({ mock }) => mock.calls).length).toBeLessThan(60)
   expect(generations.get(token)).toBeGreaterThan(before + 4)
+})
+
+test('brokers that start together keep their leases in a store that allows one write a second for each key', () => {
+  const { time, generations, broker } = scene(0, 60_000)
+  const token = 't'.repeat(22)
+  const brokers = Array.from({ length: 30 }, () => broker(token))
+  const writtenMs = new Map<string, number>()
+  for (const { unguarded } of brokers) {
+    const put = unguarded.put.bind(unguarded)
+    vi.spyOn(unguarded, 'put').mockImplementation((key, bytes, done) => {
+      if (time.wallMs() < (writtenMs.get(key) ?? -Infinity) + 1000) return failCall(key, done)
+      writtenMs.set(key, time.wallMs())
+      return put(key, bytes, done)
+    })
+  }
+  time.pass(3000)
+  for (let second = 0; second < 300; second++) {
+    expect(brokers.every(({ ownership }) => ownership.mayWrite)).toBe(true)
+    for (const { ownership } of brokers) ownership.bucketChanged()
+    time.pass(1000)
+  }
+  expect(generations.get(token)).toBeGreaterThan(10)
+})
+
+test('a heartbeat that was postponed before an outage does not delay the fence of a later change', () => {
+  const { time, bucket, generations, broker } = scene(0, 60_000)
+  const { token, ownership: first } = broker()
+  time.pass(1000)
+  first.stop()
+  const { ownership, unguarded } = broker(token)
+  time.pass(1000)
+  const outage = vi.spyOn(unguarded, 'get')
+  outage.mockImplementation((key, _, done) => failCall(key, done))
+  time.pass(25_000)
+  outage.mockRestore()
+  time.pass(2000)
+  ownership.bucketChanged()
+  const before = generations.get(token) ?? 0
+  time.pass(15_000)
+  // An idle broker renews the heartbeat.
+  const heartbeat = decodeHeartbeat(bucket.objects.get(heartbeatKey(token))!)!
+  bucket.objects.set(heartbeatKey(token), encodeHeartbeat({ ...heartbeat, wallMs: time.wallMs() }))
+  time.pass(15_000)
+  expect(generations.get(token)).toBe(before + 1)
 })
