@@ -154,9 +154,6 @@ const LONG_FILES: Readonly<Record<string, string>> = {
     'owns the binlog position and the open transaction, which every kind of event changes',
   'packages/verify/sim/src/invariants/partition-model.ts':
     'owns the committed log that every check of a partition uses',
-  'packages/sdk/client/src/admin/admin.ts': 'the public methods of the admin client, each of which only delegates',
-  'packages/verify/sim/src/invariants/cluster-invariants.ts':
-    'owns the watches of all nodes and the models of all partitions, which each event connects',
   'packages/verify/sim/src/run/simulation.ts': 'the phases of one run, in their order',
   'packages/cluster/storage/src/types.ts': 'the interface of the package, with its contracts and no code',
   'packages/cluster/storage/src/directory/log-loader.ts':

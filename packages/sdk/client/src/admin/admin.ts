@@ -6,14 +6,7 @@ import { check } from '../options.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import { type Acl, AclAdmin, decodeOperations } from './acls.ts'
 import { ADMIN } from './arguments.ts'
-import {
-  BACKUP,
-  backUpCluster,
-  type BackupOptions,
-  type BackupReport,
-  type BackupStatus,
-  backupStatus,
-} from './backup.ts'
+import { BackupAdmin } from './backup-admin.ts'
 import { type ClusterDescription, describeCluster, type DescribeClusterOptions, unregisterBroker } from './brokers.ts'
 import { AdminCalls, type CallOptions } from './calls.ts'
 import { alterConfigs, ConfigAdmin, type ConfigEntry, describeConfigs } from './configs.ts'
@@ -45,21 +38,6 @@ import {
   topicOffsets,
   writeBatch,
 } from './records.ts'
-import { backUpAndDelete, RESTORE, runRestore } from './restore.ts'
-import type {
-  BackupVerification,
-  BucketOptions,
-  DeletionOptions,
-  DeletionReport,
-  RestoreOptions,
-  RestorePoint,
-  RestorePointOptions,
-  RestoreReport,
-  RestoreTopicOptions,
-  TopicRestoreReport,
-  UndeleteOptions,
-  UndeleteReport,
-} from './restore.ts'
 import { ScramAdmin } from './scram.ts'
 import { ShareGroupAdmin } from './share-groups.ts'
 import { deleteTopics } from './topic-deletion.ts'
@@ -82,7 +60,7 @@ import { TransactionAdmin } from './transactions.ts'
  * the response to a change was lost and the retry finds the change applied, the call succeeds. A call with several items rejects with `BatchError` if some
  * of them fail; the error holds the results of the others.
  */
-export class Admin {
+export class Admin extends BackupAdmin {
   /** Lists, describes, changes and deletes consumer groups and share groups. */
   readonly groups: GroupAdmin
   /** Reads and changes the start offsets of share groups. */
@@ -107,7 +85,9 @@ export class Admin {
 
   constructor(cluster: Cluster) {
     requireCluster(cluster, 'client.admin')
-    this.calls = new AdminCalls(cluster, new ConnectionPool(cluster.options))
+    const calls = new AdminCalls(cluster, new ConnectionPool(cluster.options))
+    super(calls)
+    this.calls = calls
     this.groups = new GroupAdmin(this.calls)
     this.shareGroups = new ShareGroupAdmin(this.calls)
     this.configs = new ConfigAdmin(this.calls)
@@ -356,66 +336,6 @@ export class Admin {
   async producers(topic: string, partition: number, options: CallOptions = {}): Promise<readonly PartitionProducer[]> {
     check('admin.producers', ADMIN.producers, { topic, partition, options })
     return unwrapOne(await this.calls.run(options, (call) => producers(call, [{ topic, partition }])))
-  }
-
-  /** Takes a restore point of a Millrace cluster with a bucket, and waits until it is complete. It has all that was committed before the call. */
-  async backUpCluster(options: BackupOptions = {}): Promise<BackupReport> {
-    check('admin.backUpCluster', BACKUP, { options })
-    return this.calls.run(options, (call) => backUpCluster(call, options))
-  }
-
-  /** The age of the newest restore point, and the last failure. Null if the cluster has no bucket. */
-  async backupStatus(options: CallOptions = {}): Promise<BackupStatus | null> {
-    check('admin.backupStatus', BACKUP, { options })
-    return this.calls.run(options, backupStatus)
-  }
-
-  /**
-   * Restores an empty Millrace cluster from the bucket in its `remote.log.storage.url`, which `url` must name. A broker does the work, and continues
-   * if the call is cancelled. Rejects with `MillraceError` REQUEST_REFUSED if the restore is refused or fails; it can then be repeated.
-   */
-  async restoreCluster(url: string, options: RestoreOptions = {}): Promise<RestoreReport> {
-    check('admin.restoreCluster', RESTORE.cluster, { url, options })
-    return this.calls.run(options, (call) => runRestore(call, 'cluster', { ...options, url }))
-  }
-
-  /** Creates a topic with the committed records that `topic` has in the newest restore point with that name. An interrupted call can be repeated. */
-  async restoreTopic(topic: string, options: RestoreTopicOptions = {}): Promise<TopicRestoreReport> {
-    check('admin.restoreTopic', RESTORE.topic, { topic, options })
-    return this.calls.run(options, (call) => runRestore(call, 'topic', { ...options, topic }))
-  }
-
-  /**
-   * Stops the writes and deliveries of a topic, takes a restore point and deletes the topic, so that `undeleteTopic`
-   * loses nothing. If that is not possible, it deletes nothing and reports the problem. A broker does the work, and
-   * continues if the call is cancelled.
-   */
-  async backUpAndDeleteTopic(name: string, options: DeletionOptions = {}): Promise<DeletionReport> {
-    check('admin.backUpAndDeleteTopic', RESTORE.delete, { name, options })
-    const { onProgress: _, topicId, ...limits } = options
-    const findId = async (): Promise<string> => topicId ?? (await this.describeTopic(name, limits)).topicId
-    return this.calls.run(options, (call) => backUpAndDelete(call, { name, findId }, options))
-  }
-
-  /**
-   * Brings back a deleted topic from the bucket, with its ID, its scheduled records and the positions of its groups.
-   * Rejects with `MillraceError` REQUEST_REFUSED if that is refused or fails. An interrupted call can be repeated.
-   */
-  async undeleteTopic(name: string, options: UndeleteOptions = {}): Promise<UndeleteReport> {
-    check('admin.undeleteTopic', RESTORE.undelete, { name, options })
-    return this.calls.run(options, (call) => runRestore(call, 'undelete', { ...options, topic: name }))
-  }
-
-  /** The restore points in the cluster's bucket, the oldest first. */
-  async listRestorePoints(options: BucketOptions = {}): Promise<readonly RestorePoint[]> {
-    check('admin.listRestorePoints', RESTORE.list, { options })
-    return this.calls.run(options, (call) => runRestore(call, 'list', options))
-  }
-
-  /** Has a broker download everything that a restore point refers to, and verify its checksums. */
-  async verifyBackup(options: RestorePointOptions = {}): Promise<BackupVerification> {
-    check('admin.verifyBackup', RESTORE.verify, { options })
-    return this.calls.run(options, (call) => runRestore(call, 'verify', options))
   }
 
   /** Closes the connections. Later calls fail. */

@@ -4,6 +4,8 @@ import { checkResponse } from '../cluster/check-response.ts'
 import { namedArguments, limits, OPTIONS } from './arguments.ts'
 import { lowestBroker } from './backup.ts'
 import type { AdminCall, CallOptions } from './calls.ts'
+import { unwrapOne } from './outcomes.ts'
+import { describeTopics } from './topics.ts'
 import { callback } from '../options.ts'
 
 const { flag, objectOf, optional, text, integerAtLeast } = argument
@@ -271,15 +273,16 @@ export async function runRestore<Action extends keyof Results>(
 /** Deletes a topic after a restore point. A cluster that cannot do so is asked nothing about the topic. */
 export async function backUpAndDelete(
   call: AdminCall,
-  { name, findId }: { readonly name: string; readonly findId: () => Promise<string> },
-  options: RestorePointOptions,
+  name: string,
+  options: DeletionOptions,
 ): Promise<DeletionReport> {
   const connection = await call.retry('delete a topic', async () => call.connection(await lowestBroker(call)))
   if (!connection.supports(RestoreClusterApi))
     return { name, pointAt: null, hasBucket: false, problem: 'the cluster has no bucket' }
   if (connection.version(RestoreClusterApi) < UNDELETE_SINCE)
     return { name, pointAt: null, hasBucket: true, problem: 'the brokers run an older release' }
-  return runRestore(call, 'delete', { ...options, topic: name, topicId: await findId() })
+  const topicId = options.topicId ?? unwrapOne(await describeTopics(call, [name])).topicId
+  return runRestore(call, 'delete', { ...options, topic: name, topicId })
 }
 
 async function pollRestore(

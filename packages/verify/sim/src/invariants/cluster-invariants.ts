@@ -1,21 +1,15 @@
 import { TRANSACTION_STATE_TOPIC, type Uuid, type World } from '@millrace/base'
 import type { TopicIncarnation } from '@millrace/history-checker'
 import type { BrokerInspection, ReplicaInspection } from '@millrace/broker'
-import {
-  type ClusterImage,
-  hasSplitDecisions,
-  minInsyncReplicas,
-  type PartitionImage,
-  topicIncarnation,
-} from '@millrace/metadata'
+import { type ClusterImage, hasSplitDecisions, minInsyncReplicas } from '@millrace/metadata'
 import type { NodeView } from '@millrace/server'
 import { DISK_FAILED } from '@millrace/sim-world'
 import { COMPACTED_TOPIC } from '../workload/compacted/compacted-topic.ts'
 import { CoordinatedTransactions, type EndedTransaction } from './coordinated-transactions.ts'
 import type { MissingOffsetReport } from './missing-offset-checks.ts'
 import { assertInvariant } from './assert-invariant.ts'
-import { MetadataChecks, partitionKey } from './metadata-checks.ts'
-import { PartitionModel } from './partition-model.ts'
+import { MetadataChecks } from './metadata-checks.ts'
+import { PartitionModels } from './partition-models.ts'
 import {
   allowsUncleanElection,
   hasRetention,
@@ -53,8 +47,7 @@ export class ClusterInvariants implements Invariants {
   private readonly raft: RaftChecks
   private readonly metadata: MetadataChecks
   private readonly topics: TopicIncarnations
-  /** Also those of deleted topics, because brokers that do not know of the deletion yet keep serving them, and may even create their replicas. */
-  private readonly partitions = new Map<string, PartitionModel>()
+  private readonly partitions: PartitionModels
   private readonly deps: PartitionCheckDeps
   private readonly nodes = new Map<number, NodeWatch>()
   private readonly brokerEpochs = new Map<number, number>()
@@ -76,7 +69,9 @@ export class ClusterInvariants implements Invariants {
       },
       mayForget: (node) => this.mayForget(node),
     })
-    this.metadata = new MetadataChecks((now, old) => this.decided(now, old))
+    this.metadata = new MetadataChecks((now, old) => {
+      if (!this.isCompacted(now.topic)) this.partitions.decided(now, old)
+    })
     this.deps = {
       fsync,
       counts: zeroCounts(),
@@ -93,6 +88,7 @@ export class ClusterInvariants implements Invariants {
         true,
       damageCost: options.damageCost ?? (() => {}),
     }
+    this.partitions = new PartitionModels(this.metadata, this.deps)
   }
 
   get counts(): InvariantCounts {
@@ -224,25 +220,11 @@ export class ClusterInvariants implements Invariants {
     )
     watch.compacted = compacted
     // The coordinator may lead the partitions, too. So this comes when all replicas have been looked at.
-    for (const ended of this.completed.splice(0)) this.hasMarkers(ended)
+    for (const ended of this.completed.splice(0)) this.partitions.checkMarkers(ended)
   }
 
   private isCompacted(topic: string): boolean {
     return topic === COMPACTED_TOPIC || this.options.compacted?.includes(topic) === true
-  }
-
-  /** A transaction is complete when all its markers are committed. Otherwise a marker may get lost, and its partition hangs. */
-  private hasMarkers(ended: EndedTransaction): void {
-    for (const { topic, partitions } of ended.partitions)
-      for (const partition of partitions) {
-        const model = this.findModel(topic, partition)
-        assertInvariant(
-          model === null || model.hasMarkerOf(ended),
-          'CompleteHasMarkers',
-          () =>
-            `the transaction of ${ended.transactionalId} (producer ${ended.producerId}, epoch ${ended.producerEpoch}) is marked complete, but its marker in ${topic}-${partition} is not committed`,
-        )
-      }
   }
 
   private brokerEpoch(node: number, epoch: number): void {
@@ -257,7 +239,7 @@ export class ClusterInvariants implements Invariants {
   }
 
   private attach(node: number, { incarnation, replicas }: NodeWatch, replica: ReplicaInspection): ReplicaWatch {
-    const model = this.partitions.get(this.modelKey(replica, replica.log.incarnation))
+    const model = this.partitions.get(replica, replica.log.incarnation)
     assertInvariant(
       model !== undefined,
       'ImageIsCommitted',
@@ -330,57 +312,22 @@ export class ClusterInvariants implements Invariants {
     if (mirror.list.length > watch.checked) model.wrote(watch)
   }
 
-  // Committed metadata.
-
-  private decided(now: PartitionImage, old: PartitionImage | null): void {
-    if (this.isCompacted(now.topic)) return
-    const key = this.modelKey(now)
-    const model = this.partitions.get(key)
-    if (model === undefined || old === null) this.partitions.set(key, new PartitionModel(now, this.deps))
-    else model.decided(now, old)
-  }
-
   // Responses to clients.
 
   acked(topic: string, partition: number, end: number): void {
-    const model = this.findModel(topic, partition)
-    if (model === null || model.uncleanEpoch >= 0) return
-    assertInvariant(
-      end <= model.end,
-      'AckedIsCommitted',
-      () =>
-        `a producer got an acknowledgement for ${model.name} up to offset ${end}, but only the records up to ${model.end} are committed`,
-    )
+    this.partitions.checkAcked(topic, partition, end)
   }
 
   read(topic: string, partition: number, offset: number): void {
-    const model = this.findModel(topic, partition)
-    if (model === null || model.uncleanEpoch >= 0) return
-    assertInvariant(
-      offset < model.end,
-      'ReadIsCommitted',
-      () =>
-        `a consumer has read offset ${offset} of ${model.name}, but only the records up to ${model.end} are committed`,
-    )
+    this.partitions.checkRead(topic, partition, offset)
   }
 
   denied(denial: MissingOffsetReport): void {
-    this.findModel(denial.topic, denial.partition)?.denials.check(denial)
-  }
-
-  /** An undeleted topic has its old ID, but new logs. */
-  private modelKey({ topicId, partition }: { topicId: Uuid; partition: number }, incarnation?: number): string {
-    return `${partitionKey(topicId, partition)}/${incarnation ?? topicIncarnation(this.image, topicId)}`
-  }
-
-  private findModel(topic: string, partition: number): PartitionModel | null {
-    if (this.metadata.reused.has(topic)) return null
-    const found = this.metadata.image.topicByName(topic)
-    return found === null ? null : (this.partitions.get(this.modelKey({ topicId: found.id, partition })) ?? null)
+    this.partitions.find(denial.topic, denial.partition)?.denials.check(denial)
   }
 
   needsOperator(topicId: string, partition: number): boolean {
-    const model = this.partitions.get(this.modelKey({ topicId, partition }))
+    const model = this.partitions.get({ topicId, partition })
     return model === undefined || model.isEmpty || (this.fsync && model.hasLostAllComplete)
   }
 
@@ -400,8 +347,8 @@ export class ClusterInvariants implements Invariants {
   }
 
   quiet(): void {
-    for (const [key, model] of this.partitions)
-      if (!this.topics.isDeleted(model.state.topicId) && key === this.modelKey(model.state))
+    for (const model of this.partitions.values())
+      if (!this.topics.isDeleted(model.state.topicId) && model === this.partitions.get(model.state))
         checkQuiet(model, this.deps.limited(model.state.topic))
   }
 }

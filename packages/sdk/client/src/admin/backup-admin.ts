@@ -1,0 +1,92 @@
+import { check } from '../options.ts'
+import {
+  BACKUP,
+  backUpCluster,
+  type BackupOptions,
+  type BackupReport,
+  type BackupStatus,
+  backupStatus,
+} from './backup.ts'
+import type { AdminCalls, CallOptions } from './calls.ts'
+import { backUpAndDelete, RESTORE, runRestore } from './restore.ts'
+import type {
+  BackupVerification,
+  BucketOptions,
+  DeletionOptions,
+  DeletionReport,
+  RestoreOptions,
+  RestorePoint,
+  RestorePointOptions,
+  RestoreReport,
+  RestoreTopicOptions,
+  TopicRestoreReport,
+  UndeleteOptions,
+  UndeleteReport,
+} from './restore.ts'
+
+/** The methods of `Admin` that take and use restore points. Apache Kafka has no counterpart to them. */
+export class BackupAdmin {
+  private readonly backupCalls: AdminCalls
+
+  constructor(calls: AdminCalls) {
+    this.backupCalls = calls
+  }
+
+  /** Takes a restore point of a Millrace cluster with a bucket, and waits until it is complete. It has all that was committed before the call. */
+  async backUpCluster(options: BackupOptions = {}): Promise<BackupReport> {
+    check('admin.backUpCluster', BACKUP, { options })
+    return this.backupCalls.run(options, (call) => backUpCluster(call, options))
+  }
+
+  /** The age of the newest restore point, and the last failure. Null if the cluster has no bucket. */
+  async backupStatus(options: CallOptions = {}): Promise<BackupStatus | null> {
+    check('admin.backupStatus', BACKUP, { options })
+    return this.backupCalls.run(options, backupStatus)
+  }
+
+  /**
+   * Restores an empty Millrace cluster from the bucket in its `remote.log.storage.url`, which `url` must name. A broker does the work, and continues
+   * if the call is cancelled. Rejects with `MillraceError` REQUEST_REFUSED if the restore is refused or fails; it can then be repeated.
+   */
+  async restoreCluster(url: string, options: RestoreOptions = {}): Promise<RestoreReport> {
+    check('admin.restoreCluster', RESTORE.cluster, { url, options })
+    return this.backupCalls.run(options, (call) => runRestore(call, 'cluster', { ...options, url }))
+  }
+
+  /** Creates a topic with the committed records that `topic` has in the newest restore point with that name. An interrupted call can be repeated. */
+  async restoreTopic(topic: string, options: RestoreTopicOptions = {}): Promise<TopicRestoreReport> {
+    check('admin.restoreTopic', RESTORE.topic, { topic, options })
+    return this.backupCalls.run(options, (call) => runRestore(call, 'topic', { ...options, topic }))
+  }
+
+  /**
+   * Stops the writes and deliveries of a topic, takes a restore point and deletes the topic, so that `undeleteTopic`
+   * loses nothing. If no point can be taken, it deletes nothing and reports the problem. A broker does the work, and
+   * continues if the call is cancelled.
+   */
+  async backUpAndDeleteTopic(name: string, options: DeletionOptions = {}): Promise<DeletionReport> {
+    check('admin.backUpAndDeleteTopic', RESTORE.delete, { name, options })
+    return this.backupCalls.run(options, (call) => backUpAndDelete(call, name, options))
+  }
+
+  /**
+   * Brings back a deleted topic from the bucket, with its ID, its scheduled records and the positions of its groups.
+   * Rejects with `MillraceError` REQUEST_REFUSED if that is refused or fails. An interrupted call can be repeated.
+   */
+  async undeleteTopic(name: string, options: UndeleteOptions = {}): Promise<UndeleteReport> {
+    check('admin.undeleteTopic', RESTORE.undelete, { name, options })
+    return this.backupCalls.run(options, (call) => runRestore(call, 'undelete', { ...options, topic: name }))
+  }
+
+  /** The restore points in the cluster's bucket, the oldest first. */
+  async listRestorePoints(options: BucketOptions = {}): Promise<readonly RestorePoint[]> {
+    check('admin.listRestorePoints', RESTORE.list, { options })
+    return this.backupCalls.run(options, (call) => runRestore(call, 'list', options))
+  }
+
+  /** Has a broker download everything that a restore point refers to, and verify its checksums. */
+  async verifyBackup(options: RestorePointOptions = {}): Promise<BackupVerification> {
+    check('admin.verifyBackup', RESTORE.verify, { options })
+    return this.backupCalls.run(options, (call) => runRestore(call, 'verify', options))
+  }
+}
