@@ -40,6 +40,8 @@ const MAX_IDS = 10
 const ONLY_OLDER_MS = 60_000
 /** A topic whose metadata was not requested for a day is not in use. */
 const IDLE_MS = 86_400_000
+/** An undelete raises the leader epochs of a topic by about twice this much. */
+const UNDELETED_EPOCHS = 500
 const STEP_PARTITIONS = 10_000
 
 /**
@@ -51,8 +53,8 @@ export class MetadataCache {
   private readonly topics = new Map<string, TopicMetadata>()
   /** For topics in use that the brokers do not know: since when, in milliseconds of the client's clock. */
   private readonly missing = new Map<string, number>()
-  /** The ids that each topic name has had, the current one last. */
-  private readonly ids = new Map<string, readonly string[]>()
+  /** The ids that each topic name has had, the current one last, with the highest leader epoch of partition 0. */
+  private readonly ids = new Map<string, readonly { readonly topicId: string; readonly leaderEpoch: number }[]>()
   /** The broker that last reported the id for a topic name, or that the topic does not exist. */
   private readonly sources = new Map<string, number>()
   /** Topics whose last responses had a former id: since when. */
@@ -93,7 +95,7 @@ export class MetadataCache {
     const known = this.topics.get(name)
     if (topic.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return known !== undefined
     if (topic.errorCode !== ErrorCode.NONE || topic.topicId === ZERO_UUID) return false
-    if (known === undefined) return this.ids.get(name)?.includes(topic.topicId) === true
+    if (known === undefined) return this.ids.get(name)?.some(({ topicId }) => topicId === topic.topicId) === true
     return known.topicId !== ZERO_UUID && known.topicId !== topic.topicId
   }
 
@@ -143,18 +145,25 @@ export class MetadataCache {
   /** Returns false if the response is about a previous incarnation of the topic. */
   private update(name: string, fresh: TopicMetadata): boolean {
     const ids = this.ids.get(name) ?? []
-    const present = ids.at(-1) ?? ZERO_UUID
+    const present = ids.at(-1)?.topicId ?? ZERO_UUID
     // A cluster that is being upgraded gives its topics ids, and its old brokers omit them.
     const topicId = fresh.topicId === ZERO_UUID ? present : fresh.topicId
     const known = this.topics.get(name)
-    if (topicId !== present && ids.includes(topicId) && this.elapsedMs(this.formerSince, name) < ONLY_OLDER_MS) {
+    const seen = ids.find((one) => one.topicId === topicId)?.leaderEpoch
+    const leaderEpoch = Math.max(seen ?? -1, fresh.partitions[0]?.leaderEpoch ?? -1)
+    // An undeleted topic is the newest one, even if it has a former id or fewer partitions.
+    const isUndeleted = seen !== undefined && seen >= 0 && leaderEpoch > seen + UNDELETED_EPOCHS
+    const isFormer = topicId !== present && seen !== undefined && !isUndeleted
+    if (isFormer && this.elapsedMs(this.formerSince, name) < ONLY_OLDER_MS) {
       this.keep(name)
       return false
     }
-    if (topicId !== ZERO_UUID) this.formerSince.delete(name)
-    if (topicId !== present) this.ids.set(name, [...ids, topicId].slice(-MAX_IDS))
+    if (topicId !== ZERO_UUID) {
+      this.formerSince.delete(name)
+      this.ids.set(name, [...ids.filter((one) => one.topicId !== topicId), { topicId, leaderEpoch }].slice(-MAX_IDS))
+    }
     this.missing.delete(name)
-    const isSame = known !== undefined && (known.topicId === topicId || known.topicId === ZERO_UUID)
+    const isSame = known !== undefined && !isUndeleted && (known.topicId === topicId || known.topicId === ZERO_UUID)
     if (!isSame) this.olderSince.delete(name)
     const partitions = isSame ? this.newest(known, { ...fresh, topicId }) : fresh.partitions
     this.topics.set(name, { ...fresh, topicId, partitions })
