@@ -4,6 +4,7 @@ export const FINDING_KINDS = [
   'writes-refused',
   'disk-failed',
   'topic-missing',
+  'topic-closed',
   'disk-fills',
   'group-stands-still',
   'task-failed',

@@ -20,6 +20,7 @@ const STOPS_TOPICS: ReadonlySet<Finding['kind']> = new Set([
   'writes-refused',
   'disk-failed',
   'topic-missing',
+  'topic-closed',
 ])
 
 /** Summarizes the health of the cluster in one sentence, using only what the cluster reports. */

@@ -26,6 +26,7 @@ export interface BackupStatus {
   readonly uncoveredTopics: number
   /** The size of the newest point's records, without those in the remote tier. */
   readonly bytes: number
+  readonly closedTopics: readonly { readonly name: string; readonly state: 'deleting' | 'undeleting' | 'restoring' }[]
 }
 
 /** A complete restore point. */

@@ -19,7 +19,14 @@ import {
   serveBackupCalls,
   type TakenPoint,
 } from './backup-calls.ts'
-import { countUncovered, outdatedBrokers, unfencedBrokers, coversAllTopics, isCovered } from './coverage.ts'
+import {
+  closedTopics,
+  countUncovered,
+  outdatedBrokers,
+  unfencedBrokers,
+  coversAllTopics,
+  isCovered,
+} from './coverage.ts'
 import { LocalCuts } from './local-cuts.ts'
 import { PointTaker } from './point-taker.ts'
 
@@ -32,6 +39,7 @@ const PROGRESS_BYTES = 256 * 2 ** 20
 /** Elections drop cuts all the time, so only this many failures in a row are logged. */
 const LOGGED_STREAK = 7
 const SHUTDOWN_MS = 3000
+const MAX_CLOSED_TOPICS = 20
 
 export interface BackupsDeps {
   readonly config: BrokerConfig
@@ -120,6 +128,7 @@ export class Backups {
       failure: this.unavailableReason ?? this.failure ?? this.collectionFailure,
       uncoveredTopics: countUncovered(this.deps.membership.image, this.properties()),
       bytes,
+      closedTopics: closedTopics(this.deps.membership.image).slice(0, MAX_CLOSED_TOPICS),
     }
   }
 

@@ -1,6 +1,7 @@
 import { isInternalTopic, scheduleTarget, SCHEMAS_TOPIC, type Steps, toChunks } from '@millrace/base'
-import { type ClusterImage, wasCreatedWithBackups, topicSource, brokersWithout } from '@millrace/metadata'
+import { type ClusterImage, wasCreatedWithBackups, topicClosure, topicSource, brokersWithout } from '@millrace/metadata'
 import { parseBoolean, type Properties } from '@millrace/settings'
+import type { BackupStatus } from './backup-calls.ts'
 
 /** Whether untiered topics without a setting of their own are covered. An upgrade must not begin to upload them unasked. */
 export function coversAllTopics(image: ClusterImage, brokerProperties: Properties): boolean {
@@ -23,6 +24,20 @@ export function isCovered(image: ClusterImage, topic: string, { coversAll }: { c
 export function countUncovered(image: ClusterImage, brokerProperties: Properties): number {
   const coverage = { coversAll: coversAllTopics(image, brokerProperties) }
   return [...image.topics.values()].filter(({ name }) => !isCovered(image, name, coverage)).length
+}
+
+/** The topics that accept no records until a command has ended, without the companions that open with their owner. */
+export function closedTopics(image: ClusterImage): BackupStatus['closedTopics'] {
+  const ids = new Set([...image.table('restoreTopicSource').keys(), ...image.table('topicDeletion').keys()])
+  return [...ids].flatMap((topicId): BackupStatus['closedTopics'] => {
+    const name = image.topics.get(topicId)?.name
+    if (name === undefined) return []
+    const owner = topicSource(image, topicId)?.topic
+    const state = topicClosure(image, name)
+    if (owner === undefined) return state === null ? [] : [{ name, state }]
+    const followsOwner = owner !== name && state !== null && topicClosure(image, owner) === state
+    return followsOwner ? [] : [{ name, state: state ?? 'restoring' }]
+  })
 }
 
 /** The brokers that take part in a cut. */

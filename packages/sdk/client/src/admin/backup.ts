@@ -40,6 +40,8 @@ export interface BackupStatus extends Pick<BackupReport, 'bytes' | 'uncoveredTop
   readonly intervalMs: number
   /** Why the last attempt has failed; null if it has not. Single failures are normal during elections. */
   readonly failure: string | null
+  /** Up to 20 topics that accept no records until a command has ended. Brokers of earlier releases leave it out. */
+  readonly closedTopics?: readonly { readonly name: string; readonly state: 'deleting' | 'undeleting' | 'restoring' }[]
 }
 
 export const BACKUP = namedArguments({

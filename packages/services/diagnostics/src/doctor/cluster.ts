@@ -1,6 +1,7 @@
 import { getOrInsert, toChunks } from '@millrace/base'
 import type { Admin, BrokerDescription, ConfigEntry, Feature, LogDir, TopicMetadata } from '@millrace/client'
 import type { Finding } from '../finding.ts'
+import { diagnoseClosedTopics, parseBackupStatus } from '../judge/backups.ts'
 import { diagnoseBroker } from '../judge/brokers.ts'
 import { diagnoseMissingTopics } from '../judge/missing-topics.ts'
 import { mergeFindings, rankFindings } from '../judge/ranking.ts'
@@ -74,16 +75,20 @@ export interface BrokerReports {
   readonly metrics?: ReadonlyMap<number, string>
 }
 
-/** Reports topics that groups or producers use, but that do not exist. */
-export async function checkTopics(admin: Admin, { metrics }: BrokerReports = {}): Promise<readonly CheckResult[]> {
+/** Reports topics that groups or producers use, but that do not exist, and topics that a command has closed. */
+export async function checkTopics(
+  admin: Admin,
+  { metrics, settings }: BrokerReports = {},
+): Promise<readonly CheckResult[]> {
   const listed = new Set((await admin.listTopics()).map(({ name }) => name))
   const active = (await admin.groups.list()).filter(({ state }) => state !== 'Empty').map(({ groupId }) => groupId)
   const clients = new WaitingClients()
   for (const text of metrics?.values() ?? []) clients.add(text)
   const uses = [...(await findWaitingGroups(admin, active, { listed })), ...clients.uses()]
+  const closed = diagnoseClosedTopics(parseBackupStatus(settings ?? new Map()))
   return orOk(
     'topics',
-    toResults('topics', mergeFindings(diagnoseMissingTopics(uses))),
+    toResults('topics', [...mergeFindings(diagnoseMissingTopics(uses)), ...closed]),
     'No client was found that uses a missing topic.',
   )
 }

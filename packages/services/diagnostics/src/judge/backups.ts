@@ -33,3 +33,30 @@ export function diagnoseBackups(status: BackupStatus | null): Finding | null {
     dueMs: null,
   }
 }
+
+/** One finding for each topic whose deletion, undelete or copy is running or was interrupted. */
+export function diagnoseClosedTopics(status: BackupStatus | null): readonly Finding[] {
+  return (status?.closedTopics ?? []).map(({ name, state }) => {
+    const { work, fix } = {
+      deleting: {
+        work: 'deletion',
+        fix: 'Wait. If its broker has failed, the topic opens again as soon as there is an active controller.',
+      },
+      undeleting: { work: 'undelete', fix: `Wait for it. If it was interrupted, run: millrace topic undelete ${name}` },
+      restoring: {
+        work: 'restore',
+        fix: 'Wait for it. If it was interrupted, repeat "millrace restore --topic" without --at, or delete the topic.',
+      },
+    }[state]
+    return {
+      kind: 'topic-closed',
+      severity: state === 'undeleting' ? 'problem' : 'warning',
+      message: `Topic ${name} cannot be ${state === 'restoring' ? 'written' : 'written or read'}, because its ${work} has not ended.`,
+      brief: `its ${work} has not ended`,
+      fix,
+      subject: { type: 'topic', name },
+      sinceMs: null,
+      dueMs: null,
+    }
+  })
+}

@@ -1,5 +1,5 @@
 import { appendTo } from '@millrace/base'
-import { diagnoseBackups } from '../judge/backups.ts'
+import { diagnoseBackups, diagnoseClosedTopics } from '../judge/backups.ts'
 import type { Finding } from '../finding.ts'
 import { type TopicGrowth, diagnoseBroker } from '../judge/brokers.ts'
 import { diagnoseGroup } from '../judge/groups.ts'
@@ -51,9 +51,11 @@ export async function takeSnapshot(
   const risks = Array.from(topics.values(), ({ risk }) => risk).filter(
     (risk) => risk !== null && risk.kind !== 'disk-fills',
   )
-  const ofCluster = [diagnoseBackups(cluster.backup), diagnoseUpgrade(cluster.features)].filter(
-    (finding) => finding !== null,
-  )
+  const ofCluster = [
+    ...diagnoseClosedTopics(cluster.backup),
+    diagnoseBackups(cluster.backup),
+    diagnoseUpgrade(cluster.features),
+  ].filter((finding) => finding !== null)
   const found = memory.withStartTimes(
     [...ofBrokers, ...ofCluster, ...diagnoseMissingTopics(missing), ...ofGroups, ...(risks as readonly Finding[])],
     takenMs,
