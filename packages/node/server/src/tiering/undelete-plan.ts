@@ -95,7 +95,8 @@ async function findSource(context: RestoreContext, { topic: name, atMs }: Restor
     }
     const topic = point.image.topicByName(name)
     if (topic !== null && isWanted(topic, point)) {
-      if (present !== null && begun === null) throw nameTaken(name, point)
+      if (present !== null && begun === null)
+        throw (chosen === null && topicIncarnation(image, present.id) > 0 ? alreadyUndeleted : nameTaken)(name, point)
       if (typeof successor === 'string') break
       if (begun === null) checkCompanionsFree(image, name, point)
       return { point, successor, topic }
@@ -130,6 +131,14 @@ function notDeleted(name: string): MillraceError {
   return refusal(
     `Topic ${name} exists, and no restore point has a deleted topic with that name.`,
     `To get an earlier state of it, run: millrace restore --topic ${name} --as NAME --at TIME`,
+  )
+}
+
+/** A command that is repeated after its success must not advise replacing the topic that it has brought back. */
+function alreadyUndeleted(name: string, { takenMs }: RestorePoint): MillraceError {
+  return refusal(
+    `Topic ${name} has been undeleted already.`,
+    `If you mean the other topic that had this name, add --at ${isoTime(takenMs)}.`,
   )
 }
 

@@ -57,6 +57,8 @@ class Undeletion {
   private readonly history: History
   private readonly logs: ReadonlyMap<string, RestoredLog>
   private readonly deletedGroups = new Set<string>()
+  /** The furthest position of a group in each partition that was added after the point. */
+  private readonly added = new Map<number, number>()
 
   constructor(context: UndeleteContext, plan: UndeletePlan, { offsets, queues, transactions }: History) {
     this.context = context
@@ -71,6 +73,8 @@ class Undeletion {
       const log = this.logs.get(partitionKey(position))
       if (log !== undefined && position.offset < log.endOffset + MAX_MISSING)
         log.nextOffset = Math.max(log.nextOffset, position.offset)
+      if (log === undefined && position.topicId === plan.topic.id)
+        this.added.set(position.partition, Math.max(this.added.get(position.partition) ?? 0, position.offset))
     }
     this.history = {
       transactions,
@@ -108,6 +112,9 @@ class Undeletion {
         .toSorted()
         .flatMap((group) => (this.deletedGroups.has(group) ? [] : [{ group, type }]))
     const unknown = transactions.filter(({ isUnknown }) => isUnknown).map(({ transactionalId }) => transactionalId)
+    const added = [...this.added]
+      .toSorted(([a], [b]) => a - b)
+      .map(([partition, nextOffset]) => ({ partition, startOffset: 0, endOffset: 0, nextOffset }))
     const losses = [
       ...(wasClosed ? [] : lossNotes(this.plan)),
       ...unknown.map((id) => `The outcome of a transaction of ${id} is no longer known, so its records are aborted.`),
@@ -120,14 +127,14 @@ class Undeletion {
       isComplete: losses.length === 0,
       bytes: totalBytes([...this.logs.values()]),
       companions: topics.flatMap(({ name }) => (name === topic.name ? [] : [name])),
-      partitions: this.logsOf(topic.id).map(({ partition, startOffset, endOffset, nextOffset }) => ({
+      partitions: [...this.logsOf(topic.id), ...added].map(({ partition, startOffset, endOffset, nextOffset }) => ({
         partition,
         startOffset,
         endOffset,
         missing: wasClosed ? 0 : nextOffset - endOffset,
       })),
       groups: [...groupsOf(offsets, 'consumer'), ...groupsOf(queues, 'share')],
-      notes: [...losses, ...notes],
+      notes: [...losses, ...added.slice(-1).map(({ partition }) => addedNote(topic, partition + 1)), ...notes],
     }
   }
 
@@ -186,9 +193,13 @@ class Undeletion {
   }
 }
 
+function addedNote({ name, partitions }: UndeletePlan['topic'], count: number): string {
+  return `Groups had read ${count} partitions of ${name}, but the point has ${partitions.length}, so keys go to other partitions than before the deletion. To add them again without their records, run: millrace topic alter ${name} --partitions ${count}`
+}
+
 function lossNotes({ point, topic, topics }: UndeletePlan): string[] {
   const notes = [
-    `${topic.name} was deleted without a last restore point, so records that were written after ${isoTime(point.takenMs)} are missing.`,
+    `${topic.name} was deleted without a last restore point, so records that were written after ${isoTime(point.takenMs)} are missing. So are later changes of its settings and its number of partitions.`,
     'Groups continue at their last positions. Records that they had handled without committing or acknowledging them run again.',
   ]
   if (topics.some(({ name }) => scheduleTarget(name) !== null))

@@ -103,6 +103,7 @@ export interface UndeleteReport {
   readonly bytes: number
   /** The topics that come back with it, such as its schedule. */
   readonly companions: readonly string[]
+  /** This includes partitions that were added after the point and do not come back, if a group has read them. */
   readonly partitions: readonly {
     readonly partition: number
     readonly startOffset: number
