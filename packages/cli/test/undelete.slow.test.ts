@@ -8,7 +8,8 @@ import { AUTHORIZER, RARE_POINTS, Site, stallPacks, tieringOf, until, upload, va
 const POLL = { timeout: 40_000, interval: 50 }
 const ORDERS = { topic: 'orders', partition: 0 }
 const topic = (cluster: TestCluster, ...args: string[]) => run(['topic', ...args, ...connectTo(cluster)])
-const imageOf = (cluster: TestCluster, id = 1) => cluster.node(id).broker?.context.image ?? expect.unreachable()
+const contextOf = (cluster: TestCluster) => cluster.node(1).broker?.context ?? expect.unreachable()
+const imageOf = (cluster: TestCluster) => contextOf(cluster).image
 const backupsOf = (cluster: TestCluster) => cluster.node(1).broker?.backups ?? expect.unreachable()
 const send = (cluster: TestCluster, ...values: string[]) =>
   cluster.send(
@@ -155,6 +156,7 @@ describe('a deletion that cannot take its restore point', () => {
         .producer({ deliveryTimeoutMs: 500 })
         .send({ ...ORDERS, value: 'x' }),
     ).rejects.toThrow('is being deleted')
+    expect((await run(['doctor', ...connectTo(cluster)])).stdout).toContain('its deletion has not ended')
     if (how === 'fails') second.reject(new Error('the bucket is down'))
     else cluster.kill(1)
     await deletion
@@ -163,7 +165,53 @@ describe('a deletion that cannot take its restore point', () => {
   })
 })
 
+describe('a script does not delete a topic without a restore point', () => {
+  it.each(['created again', 'undeleted'])('if the topic was deleted and %s meanwhile', async (how) => {
+    const cluster = await start()
+    const { admin } = cluster.client
+    const backups = backupsOf(cluster)
+    await admin.backUpCluster()
+    vi.spyOn(backups, 'takePoint').mockImplementationOnce(async () => {
+      await admin.deleteTopic('orders')
+      await (how === 'undeleted' ? admin.undeleteTopic('orders') : admin.createTopic({ name: 'orders' }))
+      return backups.takePoint()
+    })
+    expect(await topic(cluster, 'delete', 'orders')).toMatchObject({ code: 1 })
+    expect(imageOf(cluster).topicByName('orders')).not.toBeNull()
+  })
+
+  it('if the upload is slow, but advances', async () => {
+    const cluster = await start()
+    const backups = backupsOf(cluster)
+    const { timers } = contextOf(cluster).world
+    const after = vi.spyOn(timers, 'after')
+    vi.spyOn(backups, 'takePoint').mockImplementationOnce(async (onProgress) => {
+      after.mockClear()
+      await Promise.resolve()
+      onProgress?.('1 GB of 2 GB')
+      const minutes = after.mock.calls.filter(([delayUs]) => delayUs === 60_000_000)
+      expect(minutes).toHaveLength(1)
+      for (const [, elapse] of minutes) elapse()
+      return backups.takePoint()
+    })
+    expect(await cluster.client.admin.backUpAndDeleteTopic('orders')).toMatchObject({ problem: null })
+  })
+})
+
 describe('a topic that another client has deleted', () => {
+  it('has a report that names the partitions which were added after the point', async () => {
+    const cluster = await start()
+    const { admin } = cluster.client
+    await admin.backUpCluster()
+    await admin.createPartitions('orders', 3)
+    await admin.groups.alterOffsets('billing', [{ ...ORDERS, partition: 2, offset: 4 }])
+    await admin.deleteTopic('orders')
+    expect((await topic(cluster, 'undelete', 'orders')).stdout).toMatch(
+      /millrace topic alter orders --partitions 3[^]*2 +0 +0 +4 or more/,
+    )
+    expect((await cluster.client.metadata('orders', { refresh: true })).partitions).toHaveLength(1)
+  })
+
   it('lacks the records after the point, and its groups neither repeat nor skip any', async () => {
     const cluster = await start()
     const { admin } = cluster.client
@@ -221,6 +269,31 @@ describe('a topic that another client has deleted', () => {
     expect(await valuesOf(cluster, 'orders')).toEqual(['a', 'b'])
   })
 
+  it('is written and read at once by a client that has also written to another topic with its name', async () => {
+    const cluster = await start()
+    const { client } = cluster
+    const { admin } = client
+    const producer = client.producer({ deliveryTimeoutMs: 20_000 })
+    const write = async (value: string) => {
+      await client.metadata('orders', { refresh: true })
+      await producer.send({ ...ORDERS, value })
+    }
+    await write('a')
+    await write('b')
+    const { takenAt: at } = await admin.backUpCluster()
+    await admin.deleteTopic('orders')
+    await admin.createTopic({ name: 'orders' })
+    await write('other')
+    await admin.deleteTopic('orders')
+    await admin.undeleteTopic('orders', { at })
+    await write('c')
+    const seen: unknown[] = []
+    void client
+      .consumer({ group: 'billing', topics: ['orders'], value: text })
+      .run(({ value }) => void seen.push(value))
+    await expect.poll(() => seen, POLL).toEqual(['a', 'b', 'c'])
+  })
+
   it('comes back by the commands of the error if its name was used again', async () => {
     const cluster = await start()
     const { admin } = cluster.client
@@ -239,6 +312,7 @@ describe('a topic that another client has deleted', () => {
     const { groups } = impatient(cluster).admin
     expect(await groups.offsets('billing')).toMatchObject([{ offset: 0 }])
     expect(await groups.offsets('newcomer')).toEqual([])
+    expect((await topic(cluster, 'undelete', 'orders')).stderr).toContain('has been undeleted already')
   })
 })
 
@@ -263,6 +337,9 @@ it('an undelete keeps the topic closed until a repeated command has completed it
   await first
   await cluster.start(1)
   await until(() => tieringOf(cluster).ownership.state === 'owned')
+  const doctor = () => run(['doctor', ...connectTo(cluster)])
+  expect(await doctor()).toMatchObject({ code: 1, stdout: expect.stringContaining('millrace topic undelete orders') })
   expect(await cluster.client.admin.undeleteTopic('orders')).toMatchObject({ isComplete: true })
+  expect((await doctor()).stdout).not.toContain('undelete')
   expect(await valuesOf(cluster, 'orders')).toEqual(['a'])
 })

@@ -1,5 +1,5 @@
 // What the broker that deletes or undeletes a topic asks of its leaders and of the coordinators of its groups.
-import { type ErrorCode, MillraceError, type Uuid } from '@millrace/base'
+import { type ErrorCode, exponentialBackoff, MillraceError, type Uuid } from '@millrace/base'
 import type { Broker, BrokerContext, Replica } from '@millrace/broker'
 import { bytes, message, string } from '@millrace/codec'
 import type { RestorePositions } from '@millrace/groups'
@@ -14,7 +14,7 @@ const TopicCallApi = api(
   message({ ...COMMON, name: 'TopicCallRequest', fields: { method: string, argument: bytes } }),
   message({ ...COMMON, name: 'TopicCallResponse', fields: { result: bytes } }),
 )
-const POLL_MS = 50
+const POLL_MS = { first: 50, max: 400 }
 const DEADLINE_MS = 60_000
 
 /** What has become of a transaction that was open at the restore point. */
@@ -80,7 +80,7 @@ export async function repeat<T>(
 ): Promise<T> {
   const { clock } = node.broker.context.world
   const deadlineUs = clock.monotonicUs() + DEADLINE_MS * 1000
-  for (; clock.monotonicUs() < deadlineUs; await bucket.sleep(POLL_MS)) {
+  for (let tries = 0; clock.monotonicUs() < deadlineUs; await bucket.sleep(exponentialBackoff(POLL_MS, tries++))) {
     const result = await attempt()
     if (result !== null) return result
   }

@@ -3,6 +3,7 @@ import { deletedWith, MillraceError, type Uuid } from '@millrace/base'
 import type { Backups, BrokerContext } from '@millrace/broker'
 import type { DeletionReport } from '@millrace/client'
 import {
+  type ClusterImage,
   metadataLevel,
   type MetadataRecord,
   rowRecord,
@@ -12,6 +13,7 @@ import {
 } from '@millrace/metadata'
 import type { RestoreClusterRequest } from '@millrace/protocol'
 import { Bucket, type ListedPoint, listPoints } from '@millrace/tiering'
+import { refusal } from './restore-points.ts'
 import { sendStep } from './restore-steps.ts'
 import type { RestoreContext } from './restore-tasks.ts'
 import type { TieringNode } from './snapshots.ts'
@@ -21,10 +23,17 @@ import { callBrokers, repeat } from './topic-calls.ts'
 const COMMIT_WAIT_MS = 6000
 /** Jobs and transactions that take longer are not waited for. */
 const BUSY_WAIT_MS = 10_000
-const POINT_TIMEOUT_MS = 60_000
+const MINUTE_MS = 60_000
+const MAX_POINT_MINUTES = 30
 const CHECK_INTERVAL_MS = 1000
 
-/** Resolves with a problem, and leaves the topic as it was, if it cannot be deleted with a restore point. */
+type Point = Pick<ListedPoint, 'key' | 'takenMs'>
+type Target = Pick<TopicImage, 'id' | 'name'> & { readonly incarnation: number }
+
+/**
+ * Resolves with a problem, and leaves the topic as it was, if it cannot get a last restore point. A script then deletes
+ * the name without one. So this rejects if the name no longer means the same topic, or if the point was taken.
+ */
 export async function backUpAndDelete(
   context: RestoreContext,
   { topic: name, topicId }: RestoreClusterRequest,
@@ -36,43 +45,72 @@ export async function backUpAndDelete(
     ? (backups as Backups).blockerFor(name)
     : 'the upgrade of the cluster is not finalized'
   if (blocker !== null) return { name, pointAt: null, hasBucket: true, problem: blocker }
-  const pointAt = await closeAndDelete(context, { id: topicId, name }).catch(async (error: Error) => {
-    // Rejects if this broker is stopping. Another one then reopens the topic.
-    await context.bucket.sleep(0)
-    await reopen(broker, topicId, context.attempt)
-    // A deletion whose response was lost has either happened by now, or is fenced.
-    const key = image.topics.has(topicId) ? null : (image.table('topicDeletion').get(topicId)?.point ?? null)
-    const points = key === null ? [] : await listPoints(context.bucket)
-    return points.find((point) => point.key === key)?.takenMs ?? error
-  })
-  if (typeof pointAt !== 'number') return { name, pointAt: null, hasBucket: true, problem: pointAt.message }
+  const target = { id: topicId, name, incarnation: topicIncarnation(image, topicId) }
+  let pointAt: number | undefined
+  try {
+    const point = await closeAndBackUp(context, target)
+    pointAt = point.takenMs
+    context.progress(`deleting topic ${name}`)
+    const records = [deletionRow(context, topicId, point.key)]
+    await sendStep(broker.controller, { attempt: context.attempt, step: 'delete', records, topics: [] })
+  } catch (error) {
+    const hadPoint = pointAt !== undefined
+    pointAt = await abandon(context, topicId)
+    if (pointAt === undefined) {
+      checkSameTopic(image, target)
+      if (hadPoint) throw error
+      return { name, pointAt: null, hasBucket: true, problem: (error as Error).message }
+    }
+  }
   if (image.table('topicDeletion').get(topicId)?.attempt === context.attempt) onDeleted(pointAt)
   return { name, pointAt, hasBucket: true, problem: null }
 }
 
-async function closeAndDelete(context: RestoreContext, { id, name }: Pick<TopicImage, 'id' | 'name'>): Promise<number> {
+/** Reopens the topic. If it turns out to be deleted with a restore point, this resolves with the time of that point. */
+async function abandon({ node, bucket, attempt }: RestoreContext, topicId: Uuid): Promise<number | undefined> {
+  const { image } = node.broker.context
+  // This rejects if the broker is stopping. Another one then reopens the topic.
+  await bucket.sleep(0)
+  await reopen(node.broker.context, topicId, attempt)
+  // A deletion whose response was lost has either happened by now, or is fenced.
+  const key = image.topics.has(topicId) ? null : (image.table('topicDeletion').get(topicId)?.point ?? null)
+  return key === null ? undefined : (await listPoints(bucket)).find((point) => point.key === key)?.takenMs
+}
+
+/** The client was authorized for the name. A slow attempt must not delete a topic that was undeleted meanwhile. */
+function checkSameTopic(image: ClusterImage, { id, name, incarnation }: Target): void {
+  if (image.topicByName(name)?.id === id && topicIncarnation(image, id) === incarnation) return
+  throw refusal(
+    `Topic ${name} was deleted or recreated meanwhile. Nothing was changed.`,
+    `To see who did that, run: millrace changes --topic ${name}`,
+  )
+}
+
+function deletionRow({ attempt, node }: RestoreContext, topicId: Uuid, point: string | null): MetadataRecord {
+  return rowRecord('topicDeletion', topicId, { attempt, brokerId: node.broker.context.config.nodeId, point })
+}
+
+async function closeAndBackUp(context: RestoreContext, target: Target): Promise<Point> {
   const { attempt, bucket } = context
-  const { image, controller, config } = context.node.broker.context
-  const row = (point: string | null): MetadataRecord =>
-    rowRecord('topicDeletion', id, { attempt, brokerId: config.nodeId, point })
-  const incarnation = topicIncarnation(image, id)
+  const { image, controller } = context.node.broker.context
+  const { id, name } = target
   // After this point the next one is quick, and a bucket that is down closes no topic.
   await takePoint(context)
   const [oldest] = await listPoints(bucket)
   const expired = [...image.table('topicDeletion')].flatMap(([topicId, { point }]) =>
     point !== null && point < (oldest?.key ?? '') && topicId !== id ? [rowRecord('topicDeletion', topicId, null)] : [],
   )
-  // The client was authorized for the name. A slow attempt must not delete a topic that was undeleted meanwhile.
-  if (image.topicByName(name)?.id !== id || topicIncarnation(image, id) !== incarnation)
-    throw new MillraceError('REQUEST_REFUSED', 'the topic no longer exists')
+  checkSameTopic(image, target)
   context.progress('stopping writes and deliveries')
-  await sendStep(controller, { attempt, step: 'close', records: [row(null), ...expired], topics: [] })
+  await sendStep(controller, {
+    attempt,
+    step: 'close',
+    records: [deletionRow(context, id, null), ...expired],
+    topics: [],
+  })
   const closed = [name, ...deletedWith(name)].flatMap((topic) => image.topicByName(topic) ?? [])
   await Promise.all(closed.map((topic) => drain(context, topic)))
-  const point = await takePoint(context)
-  context.progress(`deleting topic ${name}`)
-  await sendStep(controller, { attempt, step: 'delete', records: [row(point.key)], topics: [] })
-  return point.takenMs
+  return takePoint(context)
 }
 
 /** Waits until the logs stand still, and gives applications time to finish the records that they hold. */
@@ -89,14 +127,18 @@ async function drain(context: RestoreContext, { id: topicId, name, partitions }:
   })
 }
 
-async function takePoint({ node, bucket, progress }: RestoreContext): Promise<Pick<ListedPoint, 'key' | 'takenMs'>> {
-  progress('taking a restore point')
-  const point = await Promise.race([
-    (node.broker.backups as Backups).takePoint(progress),
-    bucket.sleep(POINT_TIMEOUT_MS),
-  ])
-  if (point !== undefined) return point
-  throw new MillraceError('UNREACHABLE', `the restore point was not complete after ${POINT_TIMEOUT_MS / 1000} s`)
+/** Waits for as long as the upload advances, because a large backlog is no reason to lose records. */
+async function takePoint({ node, bucket, progress }: RestoreContext): Promise<Point> {
+  let latest = 'taking a restore point'
+  progress(latest)
+  const taken = (node.broker.backups as Backups).takePoint((text) => progress((latest = text)))
+  for (let minutes = 1; ; minutes++) {
+    const before = latest
+    const point = await Promise.race([taken, bucket.sleep(MINUTE_MS)])
+    if (point !== undefined) return point
+    if (latest === before || minutes === MAX_POINT_MINUTES)
+      throw new MillraceError('UNREACHABLE', `the restore point was not complete after ${minutes} min (${latest})`)
+  }
 }
 
 function reopen({ controller }: BrokerContext, topicId: Uuid, attempt: Uuid): Promise<void> {
