@@ -9,7 +9,7 @@ const withAccident = (text: string, planted: PlantedBug): PlantedBug => rare(['u
 /** Bugs in deletions and undeletes, for the invariants of the scenario `undeletes`. */
 export const UNDELETE_BUGS: readonly PlantedBug[] = [
   withAccident(
-    '"plain","isSafe":true',
+    '"plain","accidents":[{"isSafe":true',
     bug('a topic accepts records during its last restore point', [
       'cluster/broker/src/replicas/leader-appends.ts',
       "replica.settings.closure === 'deleting' && !isControl(batch, 0)",
@@ -33,7 +33,7 @@ export const UNDELETE_BUGS: readonly PlantedBug[] = [
     ]),
   ),
   withAccident(
-    '"plain","isSafe":true',
+    '"plain","accidents":[{"isSafe":true',
     bug('an undelete leaves the schedule out', [
       'node/server/src/tiering/undelete-plan.ts',
       '[topic, ...missingCompanions(image, source)]',
@@ -49,7 +49,7 @@ export const UNDELETE_BUGS: readonly PlantedBug[] = [
     ]),
   ),
   withAccident(
-    '"plain","isSafe":false',
+    '"tiered","accidents":[{"isSafe":false',
     bug('an undelete commits the transactions that were aborted', [
       POSITIONS,
       "OUTCOMES.get(state.status) ?? 'abort'",
@@ -69,6 +69,14 @@ export const UNDELETE_BUGS: readonly PlantedBug[] = [
     bug('an undelete calls every restore point complete', [
       UNDELETE,
       'lastPoint !== null && lastPoint <= point.key',
+      'true',
+    ]),
+  ),
+  withAccident(
+    '"isReused":true',
+    bug('an undelete restores the offsets of another topic with the name', [
+      POSITIONS,
+      "[topicId, ZERO_UUID].includes(record.value?.topicId ?? '')",
       'true',
     ]),
   ),

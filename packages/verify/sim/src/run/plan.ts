@@ -53,9 +53,10 @@ export interface RestoresPlan {
 
 /** A topic is deleted and undeleted. */
 export interface Accident {
-  readonly topic: string
   /** Whether the deletion takes a last restore point, as `millrace topic delete` does. */
   readonly isSafe: boolean
+  /** Whether another topic takes the name before the undelete. */
+  readonly isReused: boolean
   readonly absentMs: number
   /** When a broker is killed. One that is killed before the deletion returns after the undelete. */
   readonly kill: 'never' | 'before' | 'deletion' | 'undelete'
@@ -63,6 +64,8 @@ export interface Accident {
 
 export interface UndeletesPlan {
   readonly bucket: BucketFaults
+  /** All accidents happen to this topic, and only the applications that use it run. */
+  readonly topic: string
   readonly accidents: readonly Accident[]
 }
 

@@ -2,6 +2,7 @@ import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
 import { BUCKET_URL } from '../workload/restores/site-operator.ts'
 import { drawBucket } from '../workload/tiered/plan.ts'
+import { GROUP_TOPICS } from '../workload/undeletes/writers.ts'
 import { FAULTLESS_DISK, FAULTLESS_NETWORK } from './faultless.ts'
 import { drawFaultSequence } from './fault-sequence.ts'
 import type { Accident, Plan } from './plan.ts'
@@ -55,24 +56,25 @@ export function withRestorePoints(plan: Plan): Plan {
 export function withUndeletes(plan: Plan): Plan {
   const { restores: _, ...base } = withRestorePoints(plan)
   const draw = new Draw(new SeededRandom(`undeletes/${plan.seed}`))
-  const accidents = Array.from({ length: draw.between(2, 3) }, (): Accident => {
-    const topic = draw.pick(['plain', 'plain', 'copies', ...STEP_TOPICS])
-    return {
-      topic,
-      isSafe: topic === 'copies' || draw.chance(55),
-      absentMs: draw.pick([0, 1_500, 5_000]),
-      kill: draw.pick(['never', 'before', 'deletion', 'undelete'] as const),
-    }
-  })
-  const settings = { 'backup.retention.ms': '3600000', 'backup.interval.ms': String(draw.pick([2_500, 60_000])) }
-  // The faults begin when the topics have records.
-  const delayUs = draw.between(2 * S, 14 * S)
+  const topic = draw.pick(['plain', 'tiered', 'copies', ...STEP_TOPICS])
+  // Consumers have to be stopped before a new topic with the name is replaced, and these keep running.
+  const hasGroups = GROUP_TOPICS.includes(topic)
+  const accidents = Array.from({ length: draw.between(1, 2) }, (): Accident => ({
+    isSafe: topic === 'copies' || draw.chance(50),
+    isReused: !hasGroups && draw.chance(40),
+    absentMs: draw.pick([0, 500, 2_500]),
+    kill: draw.pick(['never', 'before', 'deletion', 'undelete'] as const),
+  }))
+  const settings = {
+    'backup.retention.ms': '3600000',
+    'backup.interval.ms': String(draw.pick([2_500, 60_000])),
+    // The tiered and the compacted topic roll their segments by settings of their own.
+    'log.roll.ms': String(draw.pick([5_000, 604_800_000])),
+  }
   return {
     ...base,
-    undeletes: { bucket: drawBucket(draw), accidents },
+    undeletes: { bucket: drawBucket(draw), topic, accidents },
     properties: { ...base.properties, ...settings },
-    acts: base.acts.map((action) => ({ ...action, atUs: action.atUs + delayUs })),
-    horizonUs: HORIZON_US + delayUs,
   }
 }
 

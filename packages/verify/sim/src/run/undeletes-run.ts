@@ -8,7 +8,7 @@ import type { ClientProcess } from '../workload/programs/client-process.ts'
 import { startGroups } from '../workload/restores/applications.ts'
 import { SiteOperator } from '../workload/restores/site-operator.ts'
 import { WriteLedger } from '../workload/undeletes/ledger.ts'
-import { MAX_DELAY_MS, Writers } from '../workload/undeletes/writers.ts'
+import { GROUP_TOPICS, topicsUsedWith, Writers } from '../workload/undeletes/writers.ts'
 import { hostOf } from './action.ts'
 import { errorStack } from './exits.ts'
 import type { Accident, Plan, UndeletesPlan } from './plan.ts'
@@ -23,6 +23,7 @@ export class UndeletesRun implements ScenarioRun {
   readonly hasOperator = true
   readonly counts = { acked: 0, valuesRead: 0 }
   private readonly deps: ScenarioDeps
+  private readonly topic: string
   private readonly draw: Draw
   private readonly ledger = new WriteLedger()
   private readonly brokers: readonly number[]
@@ -32,9 +33,10 @@ export class UndeletesRun implements ScenarioRun {
   /** What the operator is doing; null at the end. */
   private step: string | null = 'creates the topics'
 
-  constructor(plan: Plan, { bucket, accidents }: UndeletesPlan, deps: ScenarioDeps) {
+  constructor(plan: Plan, { bucket, topic, accidents }: UndeletesPlan, deps: ScenarioDeps) {
     const { schedule, random, trace, driver } = deps
     this.deps = deps
+    this.topic = topic
     this.draw = new Draw(random.fork('undeletes'))
     this.brokers = plan.nodes.filter(({ broker }) => broker).map(({ id }) => id)
     this.bucket = new SimBucket({ schedule, random: random.fork('bucket'), pageEntries: 1_000, changing: () => {} })
@@ -46,7 +48,11 @@ export class UndeletesRun implements ScenarioRun {
       2_000,
     )
     this.applications = machines.process('applications', 'applications')
-    this.operator = new SiteOperator(machines.process('operator', 'operator'), (text) => log('operator', text))
+    this.operator = new SiteOperator(
+      machines.process('operator', 'operator'),
+      (text) => log('operator', text),
+      topicsUsedWith(topic),
+    )
     this.operator.process
       .run(() => this.operate(accidents))
       .catch((error: unknown) =>
@@ -68,31 +74,34 @@ export class UndeletesRun implements ScenarioRun {
   }
 
   private async operate(accidents: readonly Accident[]): Promise<void> {
-    const { operator, applications: process, ledger, draw } = this
+    const { operator, applications: process, ledger, draw, topic } = this
     const trace = (text: string): void => this.deps.trace.add('applications', text)
     const writers = new Writers({ process, ledger, draw, trace })
     await operator.createTopics()
-    const writing = process.run(() => (startGroups({ process, trace }), writers.run()))
+    const writing = process.run(() => {
+      if (GROUP_TOPICS.includes(topic)) startGroups({ process, trace })
+      return writers.run(topic)
+    })
     await operator.process.sleep(2_000)
     for (const [number, accident] of accidents.entries()) {
       await this.deleteAndUndelete(accident, `idle-${number}`)
-      await operator.process.sleep(draw.pick([0, 2_000]))
+      await operator.process.sleep(draw.pick([0, 1_000]))
     }
     this.begin('waits for the applications')
     writers.stop()
     await writing
-    await operator.process.sleep(MAX_DELAY_MS)
     await this.check()
     this.step = null
   }
 
   private async deleteAndUndelete(accident: Accident, group: string): Promise<void> {
-    const { operator, ledger } = this
-    const { topic, isSafe, absentMs, kill } = accident
+    const { operator, ledger, topic } = this
+    const { isSafe, isReused, absentMs, kill } = accident
     const { groups, shareGroups } = operator.client.admin
-    const saved = ledger.acknowledged
+    let saved = ledger.acknowledged
     this.begin(`prepares ${JSON.stringify(accident)}`)
-    await operator.backUp()
+    const at = await operator.backUp()
+    const topicId = this.deps.invariants.image.topicByName(topic)?.id as string
     // Groups without members get positions that are newer than the point.
     const idle = [
       [groups, group],
@@ -101,11 +110,16 @@ export class UndeletesRun implements ScenarioRun {
     const { latest: offset } = await operator.retry(() => operator.client.admin.offsets(topic, 0))
     for (const [calls, name] of idle)
       await operator.retry(() => calls.alterOffsets(name, [{ topic, partition: 0, offset }]))
-    if (kill === 'before') this.kill(this.draw.pick(this.brokers), { withinUs: 0, forUs: (isSafe ? 20 : 10) * S })
+    const absent = kill === 'before' ? this.draw.pick(this.brokers) : null
+    // Other faults can keep the commands from completing without this broker.
+    if (absent !== null) this.kill(absent, { withinUs: 0, forUs: (this.brokers.length > 1 ? 20 : 1) * S })
     await this.delete(accident)
+    if (isSafe) saved = ledger.acknowledged
     await operator.process.sleep(absentMs)
-    await this.undelete(accident)
-    if (!isSafe) ledger.writeOff(topic, saved)
+    if (isReused) await this.reuseName(group, offset + 7)
+    await this.undelete(accident, { topicId, at })
+    if (absent !== null) this.deps.cluster.bringBack(absent)
+    if (!isSafe || isReused) ledger.writeOff(topic, saved)
     this.begin('reads the positions')
     for (const [calls, name] of idle) {
       const found = await operator.retry(async () => {
@@ -117,12 +131,15 @@ export class UndeletesRun implements ScenarioRun {
     }
   }
 
-  private async delete({ topic, isSafe, kill }: Accident): Promise<void> {
-    const { operator } = this
+  private async delete({ isSafe, kill }: Accident): Promise<void> {
+    const { operator, topic } = this
     const { admin } = operator.client
     this.begin(`deletes ${topic}`)
     if (kill === 'deletion')
-      this.kill(Math.min(...this.brokers), { withinUs: this.draw.pick([S, 7 * S]), forUs: 3 * S })
+      this.kill(Math.min(...this.brokers), {
+        withinUs: this.draw.pick([S / 2, topic === 'plain' ? 7 * S : S]),
+        forUs: 3 * S,
+      })
     await operator.retry(async () => {
       // The command that is repeated would also replace an attempt that has left the topic closed.
       if (topicClosure(this.deps.invariants.image, topic) !== null) throw new Error(`${topic} is still closed`)
@@ -133,29 +150,44 @@ export class UndeletesRun implements ScenarioRun {
     })
   }
 
-  private async undelete({ topic, isSafe, kill }: Accident): Promise<void> {
-    const { operator, draw } = this
+  /** The new topic gets records of the running producers, an offset of the group, and perhaps a restore point. */
+  private async reuseName(group: string, offset: number): Promise<void> {
+    const { operator, topic, draw } = this
+    this.begin(`creates another ${topic}`)
+    await operator.createTopics()
+    await operator.retry(() => operator.client.admin.groups.alterOffsets(group, [{ topic, partition: 0, offset }]))
+    await (draw.chance(50) ? operator.backUp() : operator.process.sleep(500))
+  }
+
+  private async undelete({ isSafe, isReused, kill }: Accident, old: { topicId: string; at: number }): Promise<void> {
+    const { operator, draw, topic } = this
     const { image } = this.deps.invariants
     this.begin(`undeletes ${topic}`)
     if (kill === 'undelete') this.kill(draw.pick(this.brokers), { withinUs: draw.pick([S / 2, 2 * S]), forUs: 2 * S })
-    const isOpen = (): boolean => image.topicByName(topic) !== null && topicClosure(image, topic) === null
-    const report = await operator.retry(async () => (isOpen() ? null : operator.client.admin.undeleteTopic(topic)))
-    assertInvariant((report?.isComplete ?? isSafe) === isSafe, 'report-is-true', () => JSON.stringify(report))
+    const { admin } = operator.client
+    const report = await operator.retry(async () => {
+      const topicId = image.topicByName(topic)?.id
+      if (topicId === old.topicId && topicClosure(image, topic) === null) return null
+      if (topicId !== undefined && topicId !== old.topicId) await admin.deleteTopic({ topicId })
+      return admin.undeleteTopic(topic, isReused ? { at: old.at } : {})
+    })
+    const isTrue = report === null || (report.isComplete === isSafe && report.topicId === old.topicId)
+    assertInvariant(isTrue, 'report-is-true', () => JSON.stringify(report))
   }
 
   /** The scheduler may still be behind, so a violation counts only if it lasts. */
   private async check(): Promise<void> {
     const { operator, ledger, counts } = this
-    for (let triesLeft = 3; ; triesLeft--) {
-      await operator.awaitGroups()
-      const { rows } = await operator.read()
+    for (let triesLeft = 15; ; triesLeft--) {
+      if (GROUP_TOPICS.includes(this.topic)) await operator.awaitGroups()
+      const rows = await operator.retry(() => operator.readRows())
       counts.acked = ledger.acknowledged.size
       counts.valuesRead = rows.length
       try {
         return ledger.check(rows)
       } catch (error) {
         if (triesLeft === 0) throw error
-        await operator.process.sleep(5_000)
+        await operator.process.sleep(1_000)
       }
     }
   }

@@ -34,8 +34,10 @@ export class SiteOperator {
   readonly process: ClientProcess
   readonly client: Client
   private readonly trace: (text: string) => void
+  private readonly topics: readonly string[]
 
-  constructor(process: ClientProcess, trace: (text: string) => void) {
+  constructor(process: ClientProcess, trace: (text: string) => void, topics: readonly string[] = TOPICS) {
+    this.topics = topics
     this.process = process
     this.client = process.client(TIMEOUTS)
     this.trace = trace
@@ -46,7 +48,7 @@ export class SiteOperator {
       this.client.admin
         .createTopic({ name, partitions: PARTITIONS.length, configs: CONFIGS[name] ?? {} })
         .catch(ignoring(ErrorCode.TOPIC_ALREADY_EXISTS))
-    await Promise.all(TOPICS.map((name) => this.retry(() => create(name))))
+    await Promise.all(this.topics.map((name) => this.retry(() => create(name))))
   }
 
   async deleteTopic(name: string): Promise<void> {
@@ -79,22 +81,28 @@ export class SiteOperator {
   /** Waits until no transaction is open, and reads everything. */
   read(): Promise<Content> {
     return this.retry(async () => {
-      const partitions = TOPICS.flatMap((topic) => PARTITIONS.map((partition) => ({ topic, partition })))
-      const [open] = await this.client.admin.transactions.openIn(partitions)
-      if (open !== undefined) throw new Error(`a transaction is open: ${JSON.stringify(open)}`)
-      // A leader counts a transaction as ended before its marker is replicated.
-      const ends = await this.client.admin.partitionOffsets(partitions, 'latest')
-      const stable = await this.client.admin.partitionOffsets(partitions, 'last-stable')
-      if (stable.includes(null) || stable.join() !== ends.join())
-        throw new Error(`the last stable offsets are ${stable.join()}, not ${ends.join()}`)
-      const rows: Row[] = []
-      const assign = TOPICS.map((topic) => ({ topic, from: 'earliest' as const }))
-      const consumer = this.client.consumer({ assign, until: 'end', committedOnly: true, key: text, value: text })
-      for await (const { topic, partition, offset, key, value } of consumer)
-        rows.push({ topic, partition, offset, key, value })
+      const rows = await this.readRows()
       const steps = (await this.ends(STEP_TOPICS)).reduce((sum, end) => sum + end, 0)
       return { rows, steps, ...(await this.groupOffsets()) }
     })
+  }
+
+  /** Reads all records once. It rejects while a transaction is open. */
+  async readRows(): Promise<Row[]> {
+    const partitions = this.topics.flatMap((topic) => PARTITIONS.map((partition) => ({ topic, partition })))
+    const [open] = await this.client.admin.transactions.openIn(partitions)
+    if (open !== undefined) throw new Error(`a transaction is open: ${JSON.stringify(open)}`)
+    // A leader counts a transaction as ended before its marker is replicated.
+    const ends = await this.client.admin.partitionOffsets(partitions, 'latest')
+    const stable = await this.client.admin.partitionOffsets(partitions, 'last-stable')
+    if (stable.includes(null) || stable.join() !== ends.join())
+      throw new Error(`the last stable offsets are ${stable.join()}, not ${ends.join()}`)
+    const rows: Row[] = []
+    const assign = this.topics.map((topic) => ({ topic, from: 'earliest' as const }))
+    const consumer = this.client.consumer({ assign, until: 'end', committedOnly: true, key: text, value: text })
+    for await (const { topic, partition, offset, key, value } of consumer)
+      rows.push({ topic, partition, offset, key, value })
+    return rows
   }
 
   private ends(topics: readonly string[]): Promise<number[]> {

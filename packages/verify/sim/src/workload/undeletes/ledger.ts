@@ -12,17 +12,29 @@ export interface Write {
   readonly together: readonly Write[]
   /** Whether its topic was deleted without a last restore point while it was not known to be in a point. */
   mayBeLost: boolean
+  readonly isScheduled: boolean
+  /** Whether groups may get it twice: a record that was lost can come again, from its producer or its schedule. */
+  mayRepeat: boolean
 }
 
 export class WriteLedger {
   readonly writes: Write[] = []
 
   /** Values are unique, except for tombstones. */
-  begin(topics: readonly string[], { key = 'k', isTombstone = false } = {}): readonly Write[] {
+  begin(topics: readonly string[], { key = 'k', isTombstone = false, isScheduled = false } = {}): readonly Write[] {
     const together: Write[] = []
     for (const topic of topics) {
       const value = isTombstone ? null : `v${this.writes.length + together.length}`
-      together.push({ topic, key, value, outcome: 'unknown', together, mayBeLost: false })
+      together.push({
+        topic,
+        key,
+        value,
+        outcome: 'unknown',
+        together,
+        isScheduled,
+        mayBeLost: false,
+        mayRepeat: false,
+      })
     }
     this.writes.push(...together)
     return together
@@ -34,7 +46,11 @@ export class WriteLedger {
 
   /** Accepts the loss of all records of a topic so far, except the saved ones. */
   writeOff(topic: string, saved: ReadonlySet<Write>): void {
-    for (const write of this.writes) write.mayBeLost ||= write.topic === topic && !saved.has(write)
+    for (const write of this.writes.filter((one) => one.topic === topic)) {
+      write.mayBeLost ||= !saved.has(write)
+      // The point may have had it only in the schedule.
+      write.mayRepeat = write.mayBeLost || write.isScheduled
+    }
   }
 
   check(rows: readonly Row[]): void {
@@ -51,8 +67,7 @@ export class WriteLedger {
     for (const { value } of rows.filter(({ topic }) => topic === 'plain' || topic === 'copies')) {
       const [copies, jobs] = ['copies', 'handled'].map((topic) => count({ topic, value }))
       const isHandled = jobs !== 0 || count({ topic: 'plain', value }) === 0
-      // A record that was lost can come again, from its producer or its schedule.
-      const mayRepeat = this.writes.some((write) => write.value === value && write.mayBeLost)
+      const mayRepeat = this.writes.some((write) => write.value === value && write.mayRepeat)
       const isCopied = copies === 1 || (copies !== 0 && mayRepeat)
       assertInvariant(isCopied && isHandled, 'groups-continue', () => `${value} has ${copies} copies and ${jobs} jobs`)
     }

@@ -1,12 +1,23 @@
 import type { Client } from '@millrace/client'
 import { TIMEOUTS } from '../consumers/member.ts'
 import type { ApplicationDeps } from '../restores/applications.ts'
-import { COMPACTED_STEPS, STEP_TOPICS } from '../restores/ledger.ts'
+import { COMPACTED_STEPS } from '../restores/ledger.ts'
 import type { Write, WriteLedger } from './ledger.ts'
 
 const OPTIONS = { requestTimeoutMs: 2_000, deliveryTimeoutMs: 30_000 }
 const KEYS = 6
-export const MAX_DELAY_MS = 8_000
+const MAX_DELAY_MS = 3_000
+/** The input and the output of the consumer group. */
+export const GROUP_TOPICS = ['plain', 'copies']
+const TRANSACTIONAL_TOPICS = ['plain', 'tiered']
+/** Each transaction also writes to this topic, which is never deleted. */
+const WITNESS = 'debits'
+
+/** The topics that the applications of a topic use. */
+export function topicsUsedWith(topic: string): string[] {
+  const topics = GROUP_TOPICS.includes(topic) ? [...GROUP_TOPICS, 'handled'] : [topic]
+  return TRANSACTIONAL_TOPICS.includes(topic) ? [...topics, WITNESS] : topics
+}
 
 type Deps = Omit<ApplicationDeps, 'ledger'> & { readonly ledger: WriteLedger }
 
@@ -21,14 +32,14 @@ export class Writers {
     this.client = deps.process.client(TIMEOUTS)
   }
 
-  /** Resolves when each has had a success after `stop`. */
-  async run(): Promise<void> {
-    await Promise.all([
-      ...STEP_TOPICS.map((topic) => this.send(topic)),
-      this.schedule(),
-      this.transact('short', 10),
-      this.transact('long', 2_500),
-    ])
+  /** Resolves when each has had a success after `stop`, and all scheduled records are due. */
+  async run(topic: string): Promise<void> {
+    const input = topic === 'copies' ? 'plain' : topic
+    const writers = [this.send(input)]
+    if (topic === 'plain') writers.push(this.schedule())
+    if (TRANSACTIONAL_TOPICS.includes(topic))
+      writers.push(this.transact(topic, 'short', 10), this.transact(topic, 'long', 2_500))
+    await Promise.all(writers)
   }
 
   stop(): void {
@@ -46,25 +57,28 @@ export class Writers {
     })
   }
 
-  private schedule(): Promise<void> {
-    const { ledger, draw } = this.deps
+  private async schedule(): Promise<void> {
+    const { ledger, draw, process } = this.deps
     const producer = this.client.producer(OPTIONS)
-    return this.repeat(async () => {
-      const writes = ledger.begin(['plain'])
+    let lastDueMs = 0
+    await this.repeat(async () => {
+      const writes = ledger.begin(['plain'], { isScheduled: true })
       const deliverAfter = this.isWriting ? draw.between(0, MAX_DELAY_MS) : 0
+      lastDueMs = Math.max(lastDueMs, process.now() + deliverAfter)
       for (const { topic, value } of writes) await producer.send({ topic, value, deliverAfter })
       return writes
     })
+    await process.sleep(Math.max(0, Math.ceil(lastDueMs - process.now())))
   }
 
-  private transact(transactionalId: string, maxPauseMs: number): Promise<void> {
+  private transact(target: string, transactionalId: string, maxPauseMs: number): Promise<void> {
     const { ledger, draw, process } = this.deps
     const producer = this.client.producer({ ...OPTIONS, transactionalId })
     return this.repeat(async () => {
-      const writes = ledger.begin(draw.chance(50) ? ['plain', 'tiered'] : ['tiered', 'plain'])
+      const writes = ledger.begin(draw.chance(50) ? [target, WITNESS] : [WITNESS, target])
       await producer.transaction(async (transaction) => {
         for (const { topic, value } of writes) await transaction.send({ topic, value })
-        await process.sleep(draw.between(1, maxPauseMs))
+        await process.sleep(this.isWriting ? draw.between(1, maxPauseMs) : 0)
         if (!this.isWriting || draw.chance(70)) return
         for (const write of writes) write.outcome = 'aborted'
         throw new Error(`${transactionalId} aborts`)
