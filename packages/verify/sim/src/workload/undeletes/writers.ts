@@ -49,12 +49,14 @@ export class Writers {
   private send(topic: string): Promise<void> {
     const { ledger, draw } = this.deps
     const producer = this.client.producer(OPTIONS)
+    // Compaction needs several records of each key.
+    const maxPauseMs = topic === COMPACTED_STEPS ? 100 : 600
     return this.repeat(async () => {
       const isTombstone = topic === COMPACTED_STEPS && draw.chance(15)
       const writes = ledger.begin([topic], { key: `k${draw.between(1, KEYS)}`, isTombstone })
       for (const { key, value } of writes) await producer.send({ topic, key, value })
       return writes
-    })
+    }, maxPauseMs)
   }
 
   private async schedule(): Promise<void> {
@@ -87,10 +89,10 @@ export class Writers {
     })
   }
 
-  private async repeat(write: () => Promise<readonly Write[]>): Promise<void> {
+  private async repeat(write: () => Promise<readonly Write[]>, maxPauseMs = 600): Promise<void> {
     const { process, draw, trace } = this.deps
     for (let written: readonly Write[] = []; this.isWriting || written.length === 0;) {
-      await process.sleep(draw.between(1, 600))
+      await process.sleep(draw.between(1, maxPauseMs))
       written = await write().catch((error: unknown) => (trace(String(error)), []))
       for (const one of written) one.outcome = 'acknowledged'
     }
