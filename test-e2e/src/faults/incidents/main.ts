@@ -21,8 +21,10 @@ Under a healthy load, doctor must report nothing. For each incident it must name
   --reveal       prints the solution of the drill with this seed, and starts nothing`
 
 const DEADLINE_MS = 60_000
-const HEALTHY_MS = 30_000
-const POLL_MS = 4_000
+const HEALTHY_MS = 45_000
+/** The brokers report on this much of the past. */
+const SPAN_MS = 30_000
+const POLL_MS = 8_000
 
 const options = program(USAGE, { seed: '1', only: [], json: false, drill: false, minutes: '10', reveal: false })
 const { only, json, drill, reveal } = options.values
@@ -65,11 +67,15 @@ async function checkHealthy(stage: Stage): Promise<Outcome> {
   return { name: 'healthy', passed: seen.findings.length === 0 && stage.acknowledged > 0, ...seen }
 }
 
-/** The findings of the previous incident must disappear first. */
+/** The findings of an incident must disappear after it. */
+async function checkRecovery(stage: Stage): Promise<Outcome> {
+  await sleep(SPAN_MS - POLL_MS)
+  const { seconds, findings } = await watch(stage, DEADLINE_MS, (found) => found.length === 0)
+  return { name: 'recovery', passed: findings.length === 0, seconds: seconds + (SPAN_MS - POLL_MS) / 1000, findings }
+}
+
 async function checkIncident(stage: Stage, incident: Incident): Promise<Outcome> {
   const { name, subject, expected } = incident
-  const before = await watch(stage, DEADLINE_MS, (findings) => findings.length === 0)
-  if (before.findings.length > 0) return { name: `recovery before ${name}`, passed: false, ...before }
   options.say(`staging ${name} for ${subject}`)
   await incident.set(stage, 'on')
   const seen = await watch(stage, DEADLINE_MS, (findings) => findings.length > 0)
@@ -86,14 +92,17 @@ function report(outcome: Outcome): boolean {
 
 async function checkAll(stage: Stage): Promise<boolean> {
   const results = [report(await checkHealthy(stage))]
-  for (const incident of incidents) results.push(report(await checkIncident(stage, incident)))
+  for (const incident of incidents) {
+    results.push(report(await checkIncident(stage, incident)))
+    if (incident !== incidents.at(-1) && !report(await checkRecovery(stage))) return false
+  }
   return results.every(Boolean)
 }
 
 async function runDrill(stage: Stage, consolePort: number): Promise<boolean> {
   const { bootstrap, nodes } = stage.cluster
   options.say('running a healthy load for half a minute')
-  await sleep(HEALTHY_MS)
+  await sleep(SPAN_MS)
   await hidden.set(stage, 'on')
   const addresses = {
     bootstrap: bootstrap.join(','),
@@ -127,4 +136,6 @@ async function main(): Promise<boolean> {
   }
 }
 
+// Each run of doctor adds a listener, because a command expects to be the only one of its process.
+process.stdout.setMaxListeners(0)
 await exitWith(main())

@@ -16,6 +16,7 @@ export type Application = (typeof APPLICATIONS)[number]
 const NODE_FAULTS = join(import.meta.dirname, 'node-faults.ts')
 const ignore = (): void => undefined
 const SILENT = { debug: ignore, info: ignore, warn: ignore, error: ignore }
+const SETTINGS = [...FEW_INTERNAL_PARTITIONS, 'default.replication.factor=3']
 const BROKERS = [1, 2, 3]
 /** The time between two records of a producer for one partition. */
 const INTERVAL_MS = 500
@@ -41,7 +42,7 @@ export class Stage {
 
   /** With a port, node 1 serves the console. */
   static async prepare(consolePort: number | undefined): Promise<Stage> {
-    const cluster = await ProcessCluster.prepare(BROKERS.length, FEW_INTERNAL_PARTITIONS, {
+    const cluster = await ProcessCluster.prepare(BROKERS.length, SETTINGS, {
       ...MILLRACE,
       command: (file) => [process.execPath, '--import', NODE_FAULTS, CLI, 'server', '--config', file],
     })

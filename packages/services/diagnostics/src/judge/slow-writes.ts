@@ -13,7 +13,7 @@ import { brokerWarning, type Finding } from '../finding.ts'
 import { clientText, percentText, quotaCommand } from '../text.ts'
 
 /** A shorter time says more about the start of a broker than about its work. */
-const MIN_SPAN_MS = 10_000
+const MIN_SPAN_MS = 20_000
 /** Waits and stalls count only if there are this many, and if they make up this share. A single pause is logged. */
 const MIN_EVENTS = 5
 const MIN_SHARE = 0.2
