@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import type { SourceConnector } from '../src/connector.ts'
-import { ask, create, startCluster, startTestWorker, statesOf } from './workers.ts'
+import { ask, configure, create, startCluster, startTestWorker, statesOf } from './workers.ts'
 
 const measuring: SourceConnector = {
   kind: 'source',
@@ -25,4 +25,18 @@ it('shows what a task measures only while it runs', async () => {
   expect(await metrics()).not.toContain('retained_wal_bytes')
   await ask(worker, 'PUT', '/connectors/own/resume')
   await expect.poll(metrics).toContain('retained_wal_bytes')
+})
+
+it('a worker that has failed logs why, and is not healthy', async () => {
+  await using cluster = await startCluster({ nodes: 1 })
+  await using worker = await startTestWorker(cluster, { connectors: [measuring] })
+  expect(await ask(worker, 'GET', '/health')).toMatchObject({ status: 200 })
+  using logError = vi.spyOn(worker.log, 'error')
+  const error = new Error('the task cannot be created')
+  vi.spyOn(worker.levels, 'logger').mockImplementation(() => {
+    throw error
+  })
+  await configure(worker, 'own', { 'connector.class': 'measuring' })
+  await expect.poll(() => ask(worker, 'GET', '/health')).toMatchObject({ status: 500, body: { status: 'unhealthy' } })
+  expect(logError).toHaveBeenCalledWith({ error }, 'worker failed')
 })

@@ -30,6 +30,8 @@ export interface RestWorker {
   readonly budget: { readonly usedBytes: number; readonly limit: number }
   /** Whether it has begun to join its group, so that it can serve requests. */
   readonly isReady: boolean
+  /** Whether it has left its group because of an error, and runs no more tasks. */
+  readonly hasFailed: boolean
   /** The advertised URL of this worker's REST API. */
   readonly url: string
   readonly assignments: RestAssignments

@@ -5,16 +5,20 @@ import type { RestWorker } from './rest-worker.ts'
 /** The version of Kafka Connect whose API this is: tools ask for it. */
 const API_VERSION = '4.3.1'
 
+const HEALTHY = { status: 'healthy', message: 'Worker has completed startup and is ready to handle requests.' }
+/** Probes are not authenticated, so the response does not include the error. */
+const UNHEALTHY = {
+  status: 'unhealthy',
+  message: 'Worker has failed and runs no tasks. Check its log, and restart it.',
+}
+
 /** The version, health and metrics of the worker. */
 export function addWorkerRoutes({ server, worker }: RouteDeps): void {
   server.get('/', async () => {
     const { clusterId } = await worker.client.admin.describeCluster()
     return { version: API_VERSION, commit: `millrace-${VERSION}+${COMMIT}`, kafka_cluster_id: clusterId }
   })
-  server.get('/health', async () => ({
-    status: 'healthy',
-    message: 'Worker has completed startup and is ready to handle requests.',
-  }))
+  server.get('/health', async (_, reply) => (worker.hasFailed ? reply.code(500).send(UNHEALTHY) : HEALTHY))
   server.get('/metrics', async (_, reply) => reply.type('text/plain; version=0.0.4').send(workerMetrics(worker)))
 }
 

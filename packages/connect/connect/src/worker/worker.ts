@@ -25,7 +25,10 @@ export interface WorkerOptions {
   readonly log: Logger
   /** Connectors besides the built-in ones and those of packages. */
   readonly connectors?: readonly Connector[]
-  /** Called when the worker cannot continue, for example because its group has workers of Kafka Connect. It has stopped its tasks. */
+  /**
+   * Called when the worker cannot continue, for example because its group has workers of Kafka Connect. It has stopped
+   * its tasks. By default, the error is logged.
+   */
   readonly failed?: (error: Error) => void
 }
 
@@ -60,13 +63,14 @@ export class Worker implements AsyncDisposable {
   private state: WorkerState
   private assignments_: Assignments | null = null
   private url_ = ''
+  private hasFailed_ = false
   private stopping: Promise<void> | null = null
 
-  constructor({ config, log, connectors = [], failed = () => undefined }: WorkerOptions, connections: Connections) {
+  constructor({ config, log, connectors = [], failed }: WorkerOptions, connections: Connections) {
     this.config = config
     for (const [key, value] of Object.entries(config.properties)) if (hasSecretName(key)) this.secrets.add(value)
     this.log = this.levels.logger('org.apache.kafka.connect.runtime', this.secrets.logger(log))
-    this.failed = (error) => failed(this.secrets.redactError(error) as Error)
+    this.failed = failed ?? ((error) => this.log.error({ error }, 'worker failed'))
     this.connections = connections
     this.client = connections.client
     this.denials = new WorkerDenials(this.log)
@@ -93,6 +97,11 @@ export class Worker implements AsyncDisposable {
   /** Whether it has begun to join its group, so that it can serve requests. */
   get isReady(): boolean {
     return this.assignments_ !== null && !this.state.isOutdated
+  }
+
+  /** Whether it has left its group because of an error, and runs no more tasks. */
+  get hasFailed(): boolean {
+    return this.hasFailed_
   }
 
   /** Which tasks this worker has, and who has the others. */
@@ -159,6 +168,7 @@ export class Worker implements AsyncDisposable {
 
   private async join(): Promise<void> {
     const { state } = this
+    this.hasFailed_ = false
     const onRebalance = Promise.withResolvers<void>()
     this.assignments_ = new Assignments({
       client: this.client,
@@ -179,7 +189,8 @@ export class Worker implements AsyncDisposable {
       },
       failed: (error) => {
         onRebalance.reject(error)
-        this.failed(error)
+        this.hasFailed_ = true
+        this.failed(this.secrets.redactError(error) as Error)
       },
     })
     this.configs.listen({
