@@ -25,6 +25,8 @@ export interface Change {
   readonly hasMoved: boolean
   /** The source may have written it before. */
   readonly mayBeDuplicate?: boolean
+  /** The changes that were merged into this one while they were waiting, in order. */
+  readonly parts?: readonly Change[]
 }
 
 /** The database has rejected one of these changes by rolling back the whole transaction. */
@@ -88,7 +90,7 @@ export class ChangeWriter {
       for (const [name, { change }] of isBackwards ? entries.toReversed() : entries)
         if ((await this.tryWrite([change])) === null) this.waiting.delete(name)
     }
-    for (const { change, error } of this.waiting.values()) await this.options.reject(change.record, error)
+    for (const { change, error } of this.waiting.values()) await this.reject(change, error)
   }
 
   private async bisect(changes: readonly Change[]): Promise<void> {
@@ -107,13 +109,22 @@ export class ChangeWriter {
     if (error === null) return
     if (await this.wasInserted(change)) this.duplicates++
     else if (await this.canWait(change, error)) this.waiting.set(rowId(change, change.row), { change, error })
-    else await this.options.reject(change.record, error)
+    else await this.reject(change, error)
+  }
+
+  /** Any part of a merged change may be the offending one, so each of them is stored or rejected by itself. */
+  private async reject({ record, parts }: Change, error: Error): Promise<void> {
+    if (parts === undefined) return this.options.reject(record, error)
+    for (const part of parts) {
+      const own = await this.tryWrite([part])
+      if (own !== null) await this.options.reject(part.record, own)
+    }
   }
 
   private async wasInserted({ table, operation, row, mayBeDuplicate }: Change): Promise<boolean> {
     if (mayBeDuplicate !== true || this.options.mode !== 'insert' || operation !== 'write' || row.keyLength === 0)
       return false
-    return this.database.has(extractKey(table, row))
+    return (await this.hasAny(table, [row])) === true
   }
 
   /** A value that the table does not accept stays invalid, whatever comes later. */
@@ -122,11 +133,16 @@ export class ChangeWriter {
     if (this.database.isRowConflict(error)) return true
     if (!isPartial(row)) return false
     // A repeated change that lacks a large value also fails if a later change has removed its row.
+    return (await this.hasAny(table, [row, ...oldKeys])) === false
+  }
+
+  /** Resolves with whether the table has one of the keys, or with null if the database rejects a key. */
+  private async hasAny(table: TableName, keys: readonly Row[]): Promise<boolean | null> {
     let exists = false
     const lookUp = async (): Promise<void> => {
-      for (const key of [row, ...oldKeys]) exists ||= await this.database.has(extractKey(table, key))
+      for (const key of keys) exists ||= await this.database.has(extractKey(table, key))
     }
-    return (await this.attempt([], lookUp)) === null && !exists
+    return (await this.attempt([], lookUp)) === null ? exists : null
   }
 
   /** Settles what must not be written after this change, and takes over what it replaces. */
@@ -141,7 +157,7 @@ export class ChangeWriter {
       const canReplace =
         this.database.isRowConflict(error) || given.operation === 'delete' || overwrites(given.row, earlier.row)
       if (names.includes(name) && canReplace) change = supersede(earlier, change)
-      else await this.options.reject(earlier.record, error)
+      else await this.reject(earlier, error)
     }
     return change
   }
@@ -213,8 +229,9 @@ function rowIds(change: Change): readonly string[] {
 
 function supersede(earlier: Change, later: Change): Change {
   const oldKeys = [...later.oldKeys, ...earlier.oldKeys]
-  if (later.operation !== 'write' || earlier.operation !== 'write') return { ...later, oldKeys }
-  return { ...later, oldKeys, row: mergeRows(earlier.row, later.row), hasMoved: later.hasMoved || earlier.hasMoved }
+  const merged = { ...later, oldKeys, parts: [...(earlier.parts ?? [earlier]), ...(later.parts ?? [later])] }
+  if (later.operation !== 'write' || earlier.operation !== 'write') return merged
+  return { ...merged, row: mergeRows(earlier.row, later.row), hasMoved: later.hasMoved || earlier.hasMoved }
 }
 
 function lostValueError({ columns, values }: Row): RefusedError {

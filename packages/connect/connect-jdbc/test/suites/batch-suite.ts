@@ -49,6 +49,22 @@ export function describeBatches(open: () => Promise<TestDatabase>, seeds: number
     expect(await takeRows('spoiled')).toEqual([{ id: '1', n: '0', body: 'valid' }])
   })
 
+  it.each([
+    ['invalid', { code: 2, n: null }, [1, 2], []],
+    ['sparse', { n: 7 }, [1], [{ id: '2', code: null, n: '7' }]],
+  ])(
+    'reports a conflicting record whose successor is %s, as separate batches do',
+    async (name, next, offsets, rows) => {
+      const table = `conflict_${name}`
+      await database.query(`CREATE TABLE ${table} (id INTEGER PRIMARY KEY, code INTEGER UNIQUE, n INTEGER NOT NULL)`)
+      await using run = await start()
+      const values = [{ code: 1, n: 0 }, { code: 1, n: 0 }, next]
+      await run.put(values.map((value, at) => keyed(table, at === 0 ? 1 : 2, { schema: null, value })))
+      expect(run.rejected.map(({ record }) => record.offset)).toEqual(offsets)
+      expect(await takeRows(table)).toEqual([{ id: '1', code: '1', n: '0' }, ...rows])
+    },
+  )
+
   describe.each(batchSeeds(seeds))('any batches and restarts (seed %i)', (seed) => {
     it('give the same tables under foreign keys and unique indexes', async () => {
       const draw = drawOf(seed)

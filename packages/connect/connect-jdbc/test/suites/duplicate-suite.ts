@@ -156,6 +156,15 @@ export function describeDuplicates(open: () => Promise<TestDatabase>): void {
       expect(await rowsOf('last_again')).toEqual(expected)
     })
 
+    it('rejects an invalid key among the inserts of one statement', async () => {
+      const { records } = await create('invalid_key', [1, 2, 3])
+      const all = records.map((record) => withSource(record, { pos: 1 }))
+      await using run = await runSink(jdbcSink, config('insert'))
+      await run.put(all.with(1, { ...(all[1] as RecordToPut), key: { schema: null, value: { id: 'two' } } }))
+      expect(run.rejected.map(({ record }) => record.offset)).toEqual([1])
+      expect(await rowsOf('invalid_key')).toMatchObject([{ id: '1' }, { id: '3' }])
+    })
+
     it.each(['creation', 'deletion'])('completes a key change whose %s was stored before a crash', async (half) => {
       const table = `only_${half}`
       const categories = await create(table, [1])
