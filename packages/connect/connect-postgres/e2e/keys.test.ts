@@ -74,31 +74,3 @@ it.skipIf(!HAS_SERVERS)('the rest of a key whose generated column is not publish
   await database.sql.query("INSERT INTO t VALUES (1, 'B')")
   expect([...rows, ...(await run.take(1))].map(({ key }) => key?.value)).toEqual([null, null])
 })
-
-it
-  .skipIf(!HAS_SERVERS)
-  .each([
-    'UPDATE t SET id = id + 1',
-    'UPDATE t SET id = 4 - id',
-    'UPDATE t SET id = id + 1; UPDATE t SET id = id + 1',
-    "INSERT INTO t VALUES (2, 'new'); DELETE FROM t WHERE name = 'b'",
-    "UPDATE t SET id = 2 WHERE name = 'a'; UPDATE t SET name = 'x' WHERE name = 'b'; UPDATE t SET id = 7 WHERE name = 'x'",
-  ])('the last record of each deferrable key has its row after %s', async (statements) => {
-  await using database = await createDatabase(
-    server,
-    `CREATE TABLE t (id integer PRIMARY KEY DEFERRABLE INITIALLY DEFERRED, name text); ALTER TABLE t REPLICA IDENTITY FULL;
-     INSERT INTO t VALUES (1, 'a'), (2, 'b'), (3, 'c')`,
-  )
-  await using run = await database.read()
-  const copy = new Map<number, unknown>()
-  const readUntil = async (id: number): Promise<void> => {
-    while (!copy.has(id))
-      for (const { key, value } of await run.take(1))
-        copy.set((key as { value: { id: number } }).value.id, (value.value as { after: unknown } | null)?.after)
-  }
-  await readUntil(3)
-  await database.sql.query(`${statements}; INSERT INTO t VALUES (99, 'end')`)
-  await readUntil(99)
-  const { rows } = await database.sql.query('SELECT * FROM t')
-  expect(new Set([...copy.values()].filter(Boolean))).toEqual(new Set(rows))
-})

@@ -3,12 +3,10 @@ import {
   type ClosedWindow,
   IncrementalSnapshot,
   namesTables,
-  type Operation,
-  type Row,
   type Signal,
   type SourceItem,
 } from '@millrace/cdc'
-import type { SourceMap, SourcePosition, SourceRecord } from '@millrace/connect'
+import type { Logger, SourceMap, SourcePosition, SourceRecord } from '@millrace/connect'
 import type { Chunk } from '../server/copy-reader.ts'
 import { ByteReader } from '../replication/byte-reader.ts'
 import {
@@ -17,8 +15,6 @@ import {
   readCommit,
   readKeepalive,
   readLogicalMessage,
-  readNewRow,
-  readOldRow,
   readOrigin,
   readLsn,
   readTable,
@@ -29,6 +25,7 @@ import { type ChangeState, LogCursor } from './cursor.ts'
 import { type KnownTable, LoggedTables, type LoggedTablesDeps } from './logged-tables.ts'
 import { LogicalMessages } from './logical-messages.ts'
 import { toOffset, type Position } from '../replication/position.ts'
+import { readRowChange, type RowChange } from './row-change.ts'
 import { type CommitInfo, toCommitInfo, SourceInfo } from './source-info.ts'
 
 export interface ReaderDeps extends LoggedTablesDeps {
@@ -36,6 +33,7 @@ export interface ReaderDeps extends LoggedTablesDeps {
   readonly position: Position
   /** The names of the captured tables. */
   readonly tables: () => Promise<readonly string[]>
+  readonly log: Logger
 }
 
 /**
@@ -243,9 +241,9 @@ export class ChangeReader {
     const { cursor, held, commitInfo } = this
     if (commitInfo === null) return
     const end = readCommit(this.reader)
+    this.tables.deferred.commit()
     cursor.commit(end, this.stateAt(commitInfo))
     this.commitInfo = null
-    this.tables.deferred.clear()
     const offsets = { sourcePartition: this.deps.partition, sourceOffset: cursor.offset }
     const last = this.deps.events.end({ ...offsets, timestampMs: Math.floor(commitInfo.timeMicros / 1000) })
     this.held = null
@@ -260,31 +258,25 @@ export class ChangeReader {
   private rowChange(kind: 'I' | 'U' | 'D', lsn: number): Promise<void> | undefined {
     const id = this.reader.uint32()
     const table = this.tables.of(id, this.commitLsn)
-    const change = table === null ? undefined : this.attempt(() => this.readRowChange(kind, table, lsn))
+    const change = table === null ? undefined : this.attempt(() => readRowChange(this.reader, kind, table))
     if (table === null || change === undefined) return undefined
-    const write = (known: KnownTable): void => this.attempt(() => this.change(known, change))
+    const write = (known: KnownTable): void => this.attempt(() => this.change(known, change, lsn))
     if (table.labels.add(change.after)) return this.tables.withNewLabels(id, table).then(write)
     write(table)
     return undefined
-  }
-
-  private readRowChange(kind: 'I' | 'U' | 'D', { rows }: KnownTable, lsn: number): RowChange {
-    const before = kind === 'I' ? null : readOldRow(this.reader, rows)
-    const after = kind === 'D' ? null : readNewRow(this.reader, rows, before)
-    return { operation: OPERATIONS[kind], before, after, lsn }
   }
 
   /** A signal takes effect before it becomes a record, so that the record's offset reflects it. */
   private async signal(kind: 'I' | 'D', lsn: number): Promise<void> {
     const table = this.tables.of(this.reader.uint32(), this.commitLsn)
     if (table === null) return
-    const change = this.readRowChange(kind, table, lsn)
+    const change = readRowChange(this.reader, kind, table)
     const signal = this.cursor.isNextDelivered(lsn)
       ? null
       : this.deps.events.signals.parseSignal(change.operation, change)
     const closed = signal === null ? null : await this.applySignal(signal)
     if (closed !== null) this.closeWindow(closed, lsn)
-    this.attempt(() => this.change(table, change))
+    this.attempt(() => this.change(table, change, lsn))
   }
 
   private async applySignal(signal: Signal): Promise<ClosedWindow | null> {
@@ -309,18 +301,19 @@ export class ChangeReader {
   private truncate(lsn: number): void {
     for (const id of readTruncated(this.reader)) {
       const table = this.tables.of(id, this.commitLsn)
-      if (table !== null) this.attempt(() => this.change(table, { operation: 't', before: null, after: null, lsn }))
+      if (table !== null) this.attempt(() => this.change(table, { operation: 't', before: null, after: null }, lsn))
     }
   }
 
-  private change({ path, events, rows, hasDeferrableKey }: KnownTable, change: RowChange): void {
+  private change(table: KnownTable, change: RowChange, lsn: number): void {
     const { commitInfo, position } = this
     if (commitInfo === null) return
-    const { operation, before, after, lsn } = change
+    const { path, events, rows, deferrableKey } = table
+    const { operation, before, after, oldKey = null } = change
     const source = this.info.at(commitInfo, { path, committed: position.committed, lsn, snapshot: 'false' })
     this.add(lsn, (offsets) => {
-      const whole = { operation, before, after, source, ...offsets }
-      const records = hasDeferrableKey ? this.tables.deferred.records(events, whole) : events.records(whole)
+      const whole = { operation, before, after, oldKey, source, ...offsets }
+      const records = deferrableKey === null ? events.records(whole) : this.tables.deferred.records(table, whole)
       const unavailableIn = rows.unavailableIn.bind(rows)
       this.snapshot.change(path, operation, { before, after, unavailableIn, isSkipped: records.length === 0 })
       return records
@@ -387,12 +380,3 @@ export class ChangeReader {
 }
 
 type ChangeOffsets = Pick<Change, 'sourcePartition' | 'sourceOffset' | 'previousOffset'>
-
-interface RowChange {
-  readonly operation: Operation
-  readonly before: Row | null
-  readonly after: Row | null
-  readonly lsn: number
-}
-
-const OPERATIONS = { I: 'c', U: 'u', D: 'd' } as const

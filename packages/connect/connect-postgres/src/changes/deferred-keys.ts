@@ -1,82 +1,146 @@
 // With a deferrable key, `UPDATE steps SET place = place + 1` moves row 1 to key 2 before row 2 has left it. The usual
 // delete event for the old key of row 2 would then remove row 1 from every copy of the table.
+//
+// If a row takes a key and leaves it again, the WAL does not show whether another row has had that key all along. Such
+// a key is suspect: it gets its delete event, and is then read from the table.
 import { isDeepStrictEqual } from 'node:util'
 import { serialize } from 'node:v8'
 import { getOrInsert } from '@millrace/base'
 import type { Change, Row, TableEvents } from '@millrace/cdc'
-import type { Logger, SourceRecord } from '@millrace/connect'
+import type { SourceRecord } from '@millrace/connect'
+import { escapeIdentifier, escapeLiteral } from 'pg'
+import { tableKey, type TopicTables } from '../tables/topic-tables.ts'
+import type { RowChange } from './row-change.ts'
 
 const MAX_BYTES = 64 << 20
-const ROW_OVERHEAD_BYTES = 200
+const KEY_OVERHEAD_BYTES = 200
+/** A table with more suspect keys is read as a whole. */
+const MAX_SUSPECTS = 10_000
 
-/**
- * Tracks the rows that the current transaction has written to tables with deferrable keys. The server always resends
- * whole transactions, so a restart rebuilds this state.
- */
+interface WrittenKey {
+  /** The rows that the transaction has written and that still have the key, in the order of their changes. */
+  readonly rows: Row[]
+  /** The row that had the key before the transaction was changed, so no unknown row has it. */
+  isComplete: boolean
+}
+
+interface WrittenTable {
+  events: TableEvents
+  readonly keys: Map<string, WrittenKey>
+  /** Some written rows are no longer tracked, so any key may have an unknown row. */
+  hasForgotten: boolean
+}
+
+interface ChangedTable {
+  readonly path: readonly [string, string]
+  readonly events: TableEvents
+}
+
+/** Converts the changes of tables with deferrable keys, so that their topics keep all rows. */
 export class DeferredKeys {
-  private readonly log: Logger
-  /** The rows by table and key, in the order of their changes. */
-  private readonly written = new Map<TableEvents, Map<string, Row[]>>()
-  private readonly warned = new WeakSet<TableEvents>()
+  private readonly topics: TopicTables
+  /** What the current transaction has written. The server resends whole transactions, so a restart rebuilds this. */
+  private readonly written = new Map<string, WrittenTable>()
+  /** The SQL condition of each suspect key, by table and key. */
+  private readonly suspects = new Map<string, Map<string, string>>()
   private bytes = 0
 
-  constructor(log: Logger) {
-    this.log = log
+  constructor(topics: TopicTables) {
+    this.topics = topics
   }
 
   /** Returns the records of a change. A key that another row has taken is updated to that row instead of deleted. */
-  records(table: TableEvents, change: Change): readonly SourceRecord[] {
-    const { operation, before, after, previousOffset } = change
-    if (operation === 't') this.written.delete(table)
-    const successor = before === null ? undefined : this.remove(table, before, after)
-    if (after !== null) this.add(table, after)
-    if (successor === undefined) return table.records(change)
+  records({ path, events }: ChangedTable, change: Change & RowChange): readonly SourceRecord[] {
+    const successor = this.track(tableKey(path), events, change)
+    if (successor === undefined) return events.records(change)
     const update: Change = { ...change, operation: 'u', after: successor }
-    if (after === null) return table.records(update)
+    if (change.after === null) return events.records(update)
     return [
-      ...table.records({ ...update, sourceOffset: previousOffset }),
-      ...table.records({ ...change, operation: 'c', before: null }),
+      ...events.records({ ...update, sourceOffset: change.previousOffset }),
+      ...events.records({ ...change, operation: 'c', before: null }),
     ]
   }
 
-  clear(): void {
+  /** Ends the transaction. Call this before its offset is made, which must list the tables with suspect keys. */
+  commit(): void {
+    for (const name of this.written.keys())
+      if ((this.suspects.get(name)?.size ?? 0) > 0) this.topics.markSuspect(name)
+      else this.clearSuspects(name)
     this.written.clear()
     this.bytes = 0
   }
 
-  /** Forgets the old version of a row. If the row leaves its key, returns another row that has this key. */
-  private remove(table: TableEvents, before: Row, after: Row | null): Row | undefined {
-    const key = keyText(table, before)
-    const rows = this.written.get(table)?.get(key) ?? []
-    const at = rows.findIndex((row) => isDeepStrictEqual(row, before))
-    if (at >= 0) rows.splice(at, 1)
-    if (after !== null && keyText(table, after) === key) return undefined
-    // The WAL does not show whether the key had another row before the transaction.
-    if (at >= 0 && rows.length === 0) this.warn(table)
-    return rows.at(-1)
+  /** Returns an SQL condition for the rows that the topic of a table may lack. */
+  suspectRows(name: string): string {
+    return [...(this.suspects.get(name)?.values() ?? []), 'false'].join(' OR ')
   }
 
-  private add(table: TableEvents, row: Row): void {
+  clearSuspects(name: string): void {
+    this.suspects.delete(name)
+    this.topics.clearSuspect(name)
+  }
+
+  /** If the row leaves its key, returns another row that has this key. */
+  private track(name: string, events: TableEvents, { operation, before, after, oldKey }: RowChange): Row | undefined {
+    if (operation === 't') this.written.delete(name)
+    const table = this.writtenTable(name, events)
+    const suspects = getOrInsert(this.suspects, name, () => new Map<string, string>())
+    const [from, to] = [keyText(events, before), keyText(events, after)]
+    const left = before === null ? null : this.remove(table, from, before)
+    if (after !== null) this.add(table, to, after)
+    if (from === to) return undefined
+    suspects.delete(from)
+    suspects.delete(to)
+    if (left === null) return undefined
+    if (left.rows.length > 0 || (left.isComplete && !table.hasForgotten)) return left.rows.at(-1)
+    if (suspects.size < MAX_SUSPECTS) suspects.set(from, keyCondition(oldKey as Row))
+    else this.topics.expectRows(name)
+    return undefined
+  }
+
+  private writtenTable(name: string, events: TableEvents): WrittenTable {
+    const table = getOrInsert(this.written, name, () => ({ events, keys: new Map(), hasForgotten: false }))
+    // Rows of different table versions cannot be compared.
+    if (table.events !== events) forget(table)
+    table.events = events
     if (this.bytes > MAX_BYTES) {
-      for (const forgotten of this.written.keys()) this.warn(forgotten)
-      this.clear()
+      for (const one of this.written.values()) forget(one)
+      this.bytes = 0
     }
-    this.bytes += ROW_OVERHEAD_BYTES + serialize(row).length
-    const byKey = getOrInsert(this.written, table, () => new Map<string, Row[]>())
-    getOrInsert(byKey, keyText(table, row), (): Row[] => []).push(row)
+    return table
   }
 
-  private warn(table: TableEvents): void {
-    if (this.warned.has(table)) return
-    this.warned.add(table)
-    this.log.warn(
-      { topic: table.topic, fix: 'run millrace connector verify with --repair' },
-      'cannot tell whether two rows shared a deferrable key within a transaction; if so, the topic lacks one of them',
-    )
+  private remove(table: WrittenTable, key: string, row: Row): WrittenKey {
+    const written = this.writtenKey(table, key)
+    const at = written.rows.findIndex((one) => isDeepStrictEqual(one, row))
+    if (at >= 0) written.rows.splice(at, 1)
+    else written.isComplete = true
+    return written
+  }
+
+  private add(table: WrittenTable, key: string, row: Row): void {
+    this.bytes += serialize(row).length
+    this.writtenKey(table, key).rows.push(row)
+  }
+
+  private writtenKey({ keys }: WrittenTable, key: string): WrittenKey {
+    if (!keys.has(key)) this.bytes += KEY_OVERHEAD_BYTES + key.length
+    return getOrInsert(keys, key, () => ({ rows: [], isComplete: false }))
   }
 }
 
-function keyText({ keyColumns }: TableEvents, row: Row): string {
-  const values = keyColumns.map(({ name }) => row[name])
+function forget(table: WrittenTable): void {
+  for (const { rows } of table.keys.values()) table.hasForgotten ||= rows.length > 0
+  table.keys.clear()
+}
+
+function keyText({ keyColumns }: TableEvents, row: Row | null): string {
+  const values = row && keyColumns.map(({ name }) => row[name])
   return JSON.stringify(values, (_, value: unknown) => (typeof value === 'bigint' ? String(value) : value))
+}
+
+function keyCondition(key: Row): string {
+  return Object.entries(key)
+    .map(([name, text]) => `${escapeIdentifier(name)} = ${escapeLiteral(String(text))}`)
+    .join(' AND ')
 }

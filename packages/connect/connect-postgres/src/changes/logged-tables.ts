@@ -1,13 +1,13 @@
 import type { ChangeEvents, TableEvents, Column, Row } from '@millrace/cdc'
-import type { Logger } from '@millrace/connect'
 import type { PostgresConfig } from '../config.ts'
 import type { Position } from '../replication/position.ts'
-import { RowReader } from '../replication/rows.ts'
+import { RowReader, textReader } from '../replication/rows.ts'
 import { type EarlierKey, type LoggedTable, marksKey, type ReadableTable } from '../tables/catalog.ts'
 import { hasTruncations } from '../tables/table-filter.ts'
 import { StoredKeys } from '../tables/table-keys.ts'
 import { tableKey, type NamedTable, TopicTables } from '../tables/topic-tables.ts'
 import { DeferredKeys } from './deferred-keys.ts'
+import type { RowReaders } from './row-change.ts'
 
 export interface LoggedTablesDeps {
   readonly config: PostgresConfig
@@ -22,7 +22,6 @@ export interface LoggedTablesDeps {
   readonly wasMoved: (table: LoggedTable) => Promise<boolean>
   readonly includes: (path: readonly [string, string]) => boolean
   readonly overlap: Overlap
-  readonly log: Logger
 }
 
 /** The stream may begin before the most recent snapshot. */
@@ -36,12 +35,10 @@ export interface Overlap {
 export const NO_OVERLAP: Overlap = { lsn: 0, newTables: [] }
 
 /** A captured table. */
-export interface KnownTable {
+export interface KnownTable extends RowReaders {
   readonly path: readonly [string, string]
   readonly events: TableEvents
-  readonly rows: RowReader
   readonly labels: EnumLabels
-  readonly hasDeferrableKey: boolean
 }
 
 interface Description {
@@ -70,8 +67,8 @@ export class LoggedTables {
   constructor(deps: LoggedTablesDeps, { keys = null, tables = null }: Position) {
     this.deps = deps
     this.keys = new StoredKeys(keys)
-    this.deferred = new DeferredKeys(deps.log)
     this.topics = new TopicTables(tables)
+    this.deferred = new DeferredKeys(this.topics)
     this.hasTruncations = hasTruncations(deps.config)
   }
 
@@ -142,7 +139,9 @@ export class LoggedTables {
       table.hasDeferrableKey === true &&
       table.key.length > 0 &&
       table.key.every((name) => own.keyColumns.some((one) => one.name === name))
-    return { path: logged.path, events: own, rows, hasDeferrableKey, labels: new EnumLabels(table.columns) }
+    const names = table.columns.map(({ name }) => name)
+    const deferrableKey = hasDeferrableKey ? textReader(names, table.key) : null
+    return { path: logged.path, events: own, rows, deferrableKey, labels: new EnumLabels(table.columns) }
   }
 
   private earlierKey(id: number, transaction: number | null): EarlierKey | undefined {

@@ -1,8 +1,9 @@
 import type { Row, TableEvents } from '@millrace/cdc'
+import { STRING } from '@millrace/connect'
 import type { ReadableTable } from '../tables/catalog.ts'
 import { unavailableValue } from '../tables/column-types.ts'
 import type { ByteReader } from './byte-reader.ts'
-import type { Reader } from '../tables/text-values.ts'
+import { type Reader, readText } from '../tables/text-values.ts'
 
 interface RowColumn {
   readonly name: string
@@ -85,6 +86,13 @@ export class RowReader {
       `An update of ${this.table} left ${name} unchanged, and the WAL omits its TOAST value. Run ALTER TABLE ${this.table} REPLICA IDENTITY FULL.`,
     )
   }
+}
+
+/** Returns a reader that leaves the wanted columns in the text format of the database, and skips the others. */
+export function textReader(names: readonly string[], wanted: readonly string[] = names): RowReader {
+  const columns = names.map((name) => ({ name, schema: STRING, type: { name: 'text' } }))
+  const types = names.map(() => ({ schema: STRING, read: readText }))
+  return new RowReader({ path: ['', ''], key: [], columns, types }, { columns: new Set(wanted) }, '')
 }
 
 function readEscaped(column: RowColumn, bytes: Buffer, [from, to]: readonly [number, number]): unknown {

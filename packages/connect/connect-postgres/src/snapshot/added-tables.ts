@@ -29,8 +29,17 @@ export interface AddedTablesDeps extends SearchDeps {
 /** A table whose snapshot is taken. */
 interface OpenTable extends TableSnapshot {
   readonly table: PublishedTable & NamedTable
+  readonly isPartial: boolean
   /** Null until streaming has reached the snapshot. */
   rows: Snapshot | null
+}
+
+/** The rows that a snapshot reads. */
+interface Selection {
+  readonly table: PublishedTable
+  readonly truncated: readonly number[]
+  /** The text of `TopicTables` for the offset of the last row. */
+  readonly tablesAfter: string
 }
 
 /** A table that cannot be read for now. */
@@ -56,7 +65,8 @@ const WAIT_MS = 1_000
 const REJECTED = /^(42|3F|53[34]|25006|55000)/
 
 /**
- * Snapshots the tables that were created, gained a key or replaced another since the connector started. Their rows are emitted at their exact WAL position:
+ * Snapshots the tables that were created, gained a key or replaced another since the connector started, and the suspect
+ * keys of `DeferredKeys`. Their rows are emitted at their exact WAL position:
  *
  * 1. A search finds changes in the catalog. The WAL is streamed up to that point, because it may have changes of earlier tables with the same names.
  * 2. For each table in turn, a snapshot is taken, the WAL is streamed up to it, and the rows follow.
@@ -221,7 +231,7 @@ export class AddedTables {
   }
 
   /** Returns false if the table is locked. */
-  private async take({ table, publish }: UnreadTable): Promise<boolean> {
+  private async take({ table, publish, isPartial = false }: UnreadTable): Promise<boolean> {
     const { context, publications, sql } = this.deps
     const { id, path } = table
     const wait = lockMs((this.delays.get(id)?.attempts ?? 0) + 1)
@@ -241,6 +251,7 @@ export class AddedTables {
         reader,
         lsn,
         table: { ...published, path, partitions: await listPartitions(reader, id) },
+        isPartial,
         rows: null,
       }
       return true
@@ -251,32 +262,46 @@ export class AddedTables {
 
   private async nextRows(open: OpenTable): Promise<readonly SourceItem[]> {
     const { context, log, sql } = this.deps
-    open.rows ??= this.createSnapshot(open)
+    open.rows ??= this.createSnapshot(open, open.isPartial ? this.selectSuspects(open) : this.selectAll(open))
     const items = await open.rows.next(WAIT_MS)
     context.status(open.rows.status)
     if (items !== null) return items
-    log.tables.topics.follow(open.table)
+    log.tables.deferred.clearSuspects(tableKey(open.table.path))
+    if (!open.isPartial) {
+      log.tables.topics.follow(open.table)
+      // Offsets before the last row have the same LSN as the one after it.
+      this.unconfirmed = [...this.unconfirmed, { id: open.table.id, lsn: log.position.committed + 1 }]
+    }
     log.noteTables()
-    // Offsets before the last row have the same LSN as the one after it.
-    this.unconfirmed = [...this.unconfirmed, { id: open.table.id, lsn: log.position.committed + 1 }]
     await this.close()
     await markLog(sql)
     await this.openNext()
     return []
   }
 
-  private createSnapshot({ reader, table }: OpenTable): Snapshot {
-    const { context, events, log, partition, sql, warnings } = this.deps
-    const { config, properties } = context
+  private selectSuspects({ table }: OpenTable): Selection {
+    const { deferred, topics } = this.deps.log.tables
+    const condition = `(${table.condition ?? 'true'}) AND (${deferred.suspectRows(tableKey(table.path))})`
+    return { table: { ...table, condition }, truncated: [], tablesAfter: topics.text }
+  }
+
+  private selectAll({ table }: OpenTable): Selection {
+    const { context, log, warnings } = this.deps
     const { topics } = log.tables
     const name = tableKey(table.path)
-    if (topics.hasFormerRows(name) && !hasTruncations(config)) warnings.replaced(name)
+    if (topics.hasFormerRows(name) && !hasTruncations(context.config)) warnings.replaced(name)
     // A chunk of an incremental snapshot may be from the former table.
     log.snapshot.onTableReplaced(table.path)
     topics.expectRows(name)
     log.noteTables()
     const after = new TopicTables(topics.text)
     after.follow(table)
+    return { table, truncated: [table.id], tablesAfter: after.text }
+  }
+
+  private createSnapshot({ reader }: OpenTable, { table, truncated, tablesAfter }: Selection): Snapshot {
+    const { context, events, log, partition, sql } = this.deps
+    const { config, properties } = context
     const position = { ...log.position, timeMicros: Date.now() * 1000 }
     return new Snapshot({
       config,
@@ -284,14 +309,14 @@ export class AddedTables {
       signal: context.signal,
       events,
       partition,
-      position: { ...position, tables: after.text },
+      position: { ...position, tables: tablesAfter },
       offset: toOffset(position),
       sql: reader,
       present: sql,
       bufferBytes: batchBytes(context),
       log: context.log,
       later: table,
-      truncated: [table.id],
+      truncated,
     })
   }
 

@@ -13,10 +13,9 @@ import {
   type TableEvents,
   TableLocked,
 } from '@millrace/cdc'
-import { STRING } from '@millrace/connect'
 import { type Client, escapeIdentifier } from 'pg'
 import { parseLsn } from '../replication/position.ts'
-import { RowReader } from '../replication/rows.ts'
+import { RowReader, textReader } from '../replication/rows.ts'
 import { queryWithTimeout } from '../server/connection.ts'
 import { batchBytes, CopyReader } from '../server/copy-reader.ts'
 import { awaitResponse } from '../server/errors.ts'
@@ -32,7 +31,6 @@ import {
   publishedTables,
   fromClause,
 } from '../tables/published-tables.ts'
-import { readText } from '../tables/text-values.ts'
 import { ChunkQuery } from './chunk-query.ts'
 import { ALL_ROWS } from './snapshot.ts'
 
@@ -176,7 +174,7 @@ export class PostgresChunks implements ChunkSource {
   ): Promise<ChunkPage | null> {
     const rows = new ChunkRows(this.deps.context.bufferBytes)
     const values = new RowReader(open.table, open.events, '')
-    const keyReader = textReader(keys)
+    const keyReader = textReader(Array.from({ length: keys }, (_, at) => String(at)))
     const copy = new CopyReader(statement, batchBytes(this.deps.context))
     sql.query(copy)
     for (let chunks = await copy.next(WAIT_MS); chunks !== null; chunks = await copy.next(WAIT_MS))
@@ -203,14 +201,6 @@ async function lock(sql: Client, table: PublishedTable): Promise<boolean> {
 async function highestKey(sql: Client, query: ChunkQuery): Promise<RowKey | null> {
   const { rows } = await sql.query<string[]>({ text: query.maxKey(), rowMode: 'array' })
   return rows[0] ?? null
-}
-
-/** Reads the first values of a row as text. */
-function textReader(count: number): RowReader {
-  const names = Array.from({ length: count }, (_, at) => String(at))
-  const columns = names.map((name) => ({ name, schema: STRING, type: { name: 'text' } }))
-  const types = names.map(() => ({ schema: STRING, read: readText }))
-  return new RowReader({ path: ['', ''], key: [], columns, types }, { columns: new Set(names) }, '')
 }
 
 /** Where the values after the first ones begin. */

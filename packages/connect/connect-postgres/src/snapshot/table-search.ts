@@ -34,7 +34,10 @@ export interface CatalogState {
 }
 
 /** A table whose rows are to be read. */
-export type UnreadTable = Pick<TableRequest, 'table' | 'publish'>
+export interface UnreadTable extends Pick<TableRequest, 'table' | 'publish'> {
+  /** Only the rows of its suspect keys are read. */
+  readonly isPartial?: boolean
+}
 
 /** Compares the tables of the database with those that the topics follow, and determines whose rows are missing. */
 export class TableSearch {
@@ -73,6 +76,14 @@ export class TableSearch {
 
   /** The tables whose topics lack rows, and those of `wanted`. Warns of those that cannot be read because they are not published. */
   unread({ tables }: CatalogState, wanted: readonly Placement[]): readonly UnreadTable[] {
+    const suspects = tables.filter(({ path }) => this.topics.isSuspect(tableKey(path)))
+    return [
+      ...this.wholeTables(tables, wanted),
+      ...suspects.map((table) => ({ table, publish: null, isPartial: true })),
+    ]
+  }
+
+  private wholeTables(tables: readonly CurrentTable[], wanted: readonly Placement[]): readonly UnreadTable[] {
     const { publications, warnings } = this.deps
     const lacking = tables.filter(({ id, path }) => this.topics.needsSnapshot(tableKey(path)) && !wanted.some(is(id)))
     const { own } = publications

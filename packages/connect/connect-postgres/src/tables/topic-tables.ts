@@ -28,6 +28,8 @@ export class TopicTables {
   private readonly entries: Map<string, Entry>
   /** The last name under which each table was followed. */
   private readonly names = new Map<number, string>()
+  /** These topics may lack the rows of certain keys. Offsets do not list the keys, so a restart reads all rows. */
+  private readonly suspects = new Set<string>()
   private written: string | null
 
   /** Offsets of Debezium and of earlier versions have no text. Their tables are accepted as they are found. */
@@ -42,7 +44,8 @@ export class TopicTables {
   /** The offset field. */
   get text(): string {
     if (this.written !== null) return this.written
-    const json = JSON.stringify(Object.fromEntries(this.entries))
+    const entries = Array.from(this.entries, ([name, entry]) => [name, this.isSuspect(name) ? [0] : entry])
+    const json = JSON.stringify(Object.fromEntries(entries))
     return (this.written = json.length > MAX_PLAIN ? deflateSync(json).toString('base64') : json)
   }
 
@@ -53,6 +56,20 @@ export class TopicTables {
   /** Whether the topic of a name waits for the rows of a table. */
   needsSnapshot(name: string): boolean {
     return (this.entries.get(name)?.[0] ?? 1) <= 0
+  }
+
+  /** Whether the topic of a name follows its table, but may lack the rows of certain keys. */
+  isSuspect(name: string): boolean {
+    return this.suspects.has(name) && !this.needsSnapshot(name)
+  }
+
+  markSuspect(name: string): void {
+    if (!this.suspects.has(name)) this.written = null
+    this.suspects.add(name)
+  }
+
+  clearSuspect(name: string): void {
+    if (this.suspects.delete(name)) this.written = null
   }
 
   /** Whether the topic of a name may have rows that its table does not have. */

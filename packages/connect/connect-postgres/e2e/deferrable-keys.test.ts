@@ -1,0 +1,108 @@
+import { isDeepStrictEqual } from 'node:util'
+import type { SourceRun } from '@millrace/connect'
+import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { type Draw, drawOf } from '../../connect/test/draw.ts'
+import { batchSeeds } from '../../connect/test/random-batches.ts'
+import { commitUntil, createDatabase, type Database, skipAhead, startServer } from './databases.ts'
+
+const TABLE = `
+  CREATE TABLE t (id integer, name text, list text DEFAULT 'it''s', PRIMARY KEY (list, id) DEFERRABLE INITIALLY DEFERRED);
+  ALTER TABLE t REPLICA IDENTITY FULL; INSERT INTO t VALUES (1, 'a'), (2, 'b'), (3, 'c')`
+const PASS_THROUGH = "UPDATE t SET id = 2 WHERE name = 'a'; UPDATE t SET id = 7 WHERE name = 'a'"
+const END = "INSERT INTO t VALUES (99, 'end')"
+
+/** The last record of each key. */
+class Copy {
+  readonly rows = new Map<number, unknown>()
+  readonly operations: string[] = []
+
+  async readUntil(run: SourceRun, isDone: () => boolean): Promise<void> {
+    while (!isDone()) {
+      skipAhead(30_000)
+      for (const { key, value } of await run.take(1, 40_000)) {
+        const event = value.value as { readonly op: string; readonly after: unknown } | null
+        this.rows.set((key as { value: { id: number } }).value.id, event?.after)
+        if (event !== null) this.operations.push(event.op)
+      }
+    }
+  }
+
+  /** Rejects if the records end before they give the rows of the table. */
+  async catchUp(run: SourceRun, { sql }: Database): Promise<void> {
+    const expected = new Set((await sql.query('SELECT * FROM t')).rows)
+    await this.readUntil(run, () => isDeepStrictEqual(new Set([...this.rows.values()].filter(Boolean)), expected))
+  }
+}
+
+/** Keys and names are so few that rows share keys, and are often equal. */
+function randomTransaction(draw: Draw): string {
+  const statements = Array.from({ length: draw(1, 6) }, () => {
+    const row = `ctid = (SELECT ctid FROM t ORDER BY id, name OFFSET ${draw(0, 4)} LIMIT 1)`
+    return [
+      `INSERT INTO t VALUES (${draw(1, 5)}, '${draw(1, 2)}')`,
+      `UPDATE t SET id = ${draw(1, 5)} WHERE ${row}`,
+      `UPDATE t SET name = '${draw(1, 2)}' WHERE ${row}`,
+      'UPDATE t SET id = id % 5 + 1',
+    ][draw(0, 3)]
+  })
+  const loser = `t.ctid ${draw(0, 2) === 0 ? '<' : '>'} other.ctid`
+  return `${statements.join(';')}; DELETE FROM t USING t other WHERE t.id = other.id AND ${loser}`
+}
+
+describe.skipIf(!HAS_SERVERS)('the topic of a table with a deferrable key', () => {
+  let server: TestServer
+  beforeAll(async () => {
+    server = await startServer('postgres')
+  })
+  afterAll(() => server[Symbol.asyncDispose]())
+
+  it.each([
+    [0, 'UPDATE t SET id = id + 1'],
+    [0, 'UPDATE t SET id = 4 - id'],
+    [0, 'UPDATE t SET id = id + 1; UPDATE t SET id = id + 1'],
+    [0, "INSERT INTO t VALUES (2, 'new'); DELETE FROM t WHERE name = 'b'"],
+    [
+      0,
+      "UPDATE t SET id = 2 WHERE name = 'a'; UPDATE t SET name = 'x' WHERE name = 'b'; UPDATE t SET id = 7 WHERE name = 'x'",
+    ],
+    [1, PASS_THROUGH],
+    [2, "UPDATE t SET name = 'same'; COMMIT; UPDATE t SET id = id + 1"],
+    [1, "INSERT INTO t VALUES (2, 'new'); ANALYZE t; DELETE FROM t WHERE name = 'b'"],
+  ])('has all rows, of which %i are read again, after %s', async (reads, statements) => {
+    await using database = await createDatabase(server, TABLE)
+    await using run = await database.read()
+    const copy = new Copy()
+    await copy.catchUp(run, database)
+    await database.sql.query(`${statements}; ${END}`)
+    await copy.catchUp(run, database)
+    expect(copy.operations.filter((operation) => operation === 'r')).toHaveLength(3 + reads)
+    // A restart would no longer read the table.
+    await commitUntil(run, () => !JSON.stringify(run.offsets).includes('[0]'))
+  })
+
+  it('gets a row back although the task restarts before it is read', async () => {
+    await using database = await createDatabase(server, TABLE)
+    const copy = new Copy()
+    await using first = await database.read()
+    await copy.catchUp(first, database)
+    await database.sql.query(`${PASS_THROUGH}; ${END}`)
+    await copy.readUntil(first, () => copy.rows.has(99))
+    await first.commit()
+    await first.stop()
+    await using second = await database.read({}, { offsets: first.offsets })
+    await copy.catchUp(second, database)
+    expect(copy.rows.get(2)).toMatchObject({ name: 'b' })
+  })
+
+  it.each(batchSeeds(1))('has all rows after each random transaction (seed %i)', async (seed) => {
+    await using database = await createDatabase(server, TABLE)
+    await using run = await database.read()
+    const [copy, draw] = [new Copy(), drawOf(seed)]
+    await copy.catchUp(run, database)
+    for (let end = 100; end < 130; end++) {
+      await database.sql.query(`DELETE FROM t WHERE id > 99; ${randomTransaction(draw)}; INSERT INTO t VALUES (${end})`)
+      await expect(copy.catchUp(run, database)).resolves.toBeUndefined()
+    }
+  })
+})

@@ -1,0 +1,30 @@
+import type { Operation, Row } from '@millrace/cdc'
+import type { ByteReader } from '../replication/byte-reader.ts'
+import { readNewRow, readOldRow } from '../replication/messages.ts'
+import type { RowReader } from '../replication/rows.ts'
+
+export interface RowChange {
+  readonly operation: Operation
+  readonly before: Row | null
+  readonly after: Row | null
+  /** The key of `before` in the text format of the database. Only tables with a deferrable key have it. */
+  readonly oldKey?: Row | null
+}
+
+export interface RowReaders {
+  readonly rows: RowReader
+  /** This reads the key columns as text. It is null unless the key is deferrable. */
+  readonly deferrableKey: RowReader | null
+}
+
+const OPERATIONS = { I: 'c', U: 'u', D: 'd' } as const
+
+/** Reads what follows the table's OID in an Insert, Update or Delete message. */
+export function readRowChange(reader: ByteReader, kind: 'I' | 'U' | 'D', table: RowReaders): RowChange {
+  const { bytes, at } = reader
+  const oldKey = kind === 'I' || table.deferrableKey === null ? null : readOldRow(reader, table.deferrableKey)
+  reader.move(bytes, at)
+  const before = kind === 'I' ? null : readOldRow(reader, table.rows)
+  const after = kind === 'D' ? null : readNewRow(reader, table.rows, before)
+  return { operation: OPERATIONS[kind], before, after, oldKey }
+}
