@@ -1,9 +1,10 @@
 import { argument, isObject } from '@millrace/base'
 import type { RecordFormats } from '@millrace/client'
+import { APIS } from '@millrace/protocol'
 import type { ReadOptions, StableOptions, WaitOptions } from './cluster-states.ts'
 import { SERVICES } from './imitation/services.ts'
 import { durationMs } from './test-clock.ts'
-import type { Delays, TestClusterOptions } from './test-cluster.ts'
+import type { Delays, HoldOptions, TestClusterOptions } from './test-cluster.ts'
 import type { TestTopic } from './test-topics.ts'
 
 const { flag, numberAtLeast, objectOf, oneOf, optional, text, recordOf, integerAtLeast } = argument
@@ -19,8 +20,8 @@ export const DEFAULTS = {
   readyMs: 20_000,
 }
 
-const records: argument.Validator = { expected: 'a list of records', fits: (value) => Array.isArray(value) }
-const TOPIC = objectOf<TestTopic>('a topic, as in { partitions: 3, records: [{ value: 1 }] }', {
+export const records: argument.Validator = { expected: 'a list of records', fits: (value) => Array.isArray(value) }
+export const TOPIC = objectOf<TestTopic>('a topic, as in { partitions: 3, records: [{ value: 1 }] }', {
   partitions: optional(integerAtLeast(1)),
   replicationFactor: optional(integerAtLeast(1)),
   configs: optional(recordOf(text, 'an object of settings')),
@@ -108,6 +109,10 @@ export const CLUSTER = {
       fits: (value) => (typeof value === 'number' ? value >= 0 : delays.fits(value)),
       parts: (value, at) => (typeof value === 'number' ? undefined : delays.parts?.(value, at)),
     },
+  }),
+  hold: namedArguments({
+    api: oneOf(...APIS.map(({ name }) => name)),
+    options: objectOf<HoldOptions>('an object with options', { clientId: optional(text) }),
   }),
   advance: namedArguments({
     by: {

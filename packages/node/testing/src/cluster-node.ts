@@ -19,13 +19,13 @@ import {
   NodeTls,
   openObjectStore,
   LatencyPath,
+  ProcessExit,
   TcpStreams,
 } from '@millrace/runtime'
 import { type Node, type NodeConfig, startNode } from '@millrace/server'
 import { DEFAULTS } from './arguments.ts'
 import { FaultyDisk } from './faults/disk.ts'
 import { ClientNetwork } from './faults/clients.ts'
-import { type Imitation, withImitation } from './imitation/gateway.ts'
 import { MEMORY_BUCKET_URL } from './node-settings.ts'
 import { withPresentTimestamps } from './present-timestamps.ts'
 import type { TestClock } from './test-clock.ts'
@@ -36,8 +36,14 @@ export interface SharedWorld {
   readonly clock: TestClock
   /** The objects of the cluster's own bucket. */
   readonly objects: Map<string, Uint8Array>
-  /** Called for each listener; null if the cluster imitates no service. */
-  readonly newImitation?: (() => Imitation) | null
+  /** Puts gateways and faults between the clients and a listener. */
+  readonly intercept?: (streams: ByteStreams, log: Logger) => ByteStreams
+}
+
+/** Further plaintext listeners of a cluster with one node. */
+export interface ExtraListeners {
+  readonly ports: readonly number[]
+  intercept(streams: ByteStreams, log: Logger): ByteStreams
 }
 
 /** One run of a node, from start to exit. */
@@ -109,7 +115,8 @@ export class ClusterNode {
     this.refusePaused()
     const { running } = this
     if (running === null) return
-    await running.node?.stop()
+    // A node that is killed or fails during its shutdown never completes it.
+    await Promise.race([running.node?.stop(), new Promise<void>((resolve) => running.killable.atEnd(resolve))])
     if (this.running === running) this.kill()
   }
 
@@ -159,9 +166,11 @@ export class ClusterNode {
       openObjectStore: (url) => (url === MEMORY_BUCKET_URL ? new MemoryObjectStore(objects) : openObjectStore(url)),
       streams: this.forClients(this.clients),
       log: this.log,
-      fatal: (_, cause) => {
-        running.failure = String(cause)
-        this.kill()
+      fatal: (code, cause) => {
+        running.failure ??= String(cause)
+        if (this.running === running) this.kill()
+        // A fault stops only the node. A broken invariant is a bug, which must fail the test.
+        if (code !== 'broken-invariant') throw new ProcessExit(`Node ${this.id} stopped: ${running.failure}`)
       },
     })
     const killable = killableWorld({ ...world, timers, tls: this.tls() }, this.paths)
@@ -176,11 +185,8 @@ export class ClusterNode {
   }
 
   private forClients(streams: ByteStreams): ByteStreams {
-    const { clock, newImitation = null } = this.shared
-    return withPresentTimestamps(
-      newImitation === null ? streams : withImitation(streams, newImitation(), this.log),
-      clock,
-    )
+    const { clock, intercept } = this.shared
+    return withPresentTimestamps(intercept?.(streams, this.log) ?? streams, clock)
   }
 
   /** Client TLS connections can be interrupted, too. Nodes communicate in memory, without TLS. */

@@ -1,15 +1,9 @@
 import { clearTimeout, setTimeout } from 'node:timers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorMessage, MillraceError, timerMs } from '@millrace/base'
-import {
-  type Client,
-  type ConsumedRecord,
-  type Format,
-  type GroupDescription,
-  text,
-  type TopicPartition,
-} from '@millrace/client'
+import { type Client, type ConsumedRecord, type Format, type GroupDescription, text } from '@millrace/client'
 import type { ClusterImage, PartitionImage } from '@millrace/metadata'
+import { groupProgress, progressText } from './group-progress.ts'
 
 /** How long to wait for a state. */
 export interface WaitOptions {
@@ -120,30 +114,17 @@ export class ClusterStates {
 
   caughtUp(group: string, options: WaitOptions): Promise<void> {
     return this.until(`group ${group} to catch up`, options, async () => {
-      const positions = await this.positions(group)
+      const positions = await groupProgress(this.client.admin, group)
       if (positions.length === 0) return { missing: 'It has neither members with partitions nor committed offsets.' }
-      const [first, ends] = await Promise.all([
-        this.client.admin.partitionOffsets(positions, 'earliest'),
-        this.client.admin.partitionOffsets(positions, 'latest'),
-      ])
-      const behind = positions.flatMap(({ topic, partition, offset }, at) => {
-        const end = ends[at] ?? 0
-        return (offset ?? first[at] ?? 0) >= end ? [] : [`${topic}-${partition} at ${offset ?? 'no offset'} of ${end}`]
-      })
+      const behind = positions.filter(({ isCaughtUp }) => !isCaughtUp).map(progressText)
       return behind.length === 0 ? { result: undefined } : { missing: `Behind: ${truncate(behind.join(', '))}.` }
     })
   }
 
-  /** The partitions of a group, committed or assigned, with the committed offset or the start offset of a share group. */
-  private async positions(group: string): Promise<readonly (TopicPartition & { readonly offset: number | null })[]> {
-    const { groups, shareGroups } = this.client.admin
-    const [description] = await groups.describe([group])
-    const committed = await (description?.type === 'share' ? shareGroups : groups).offsets(group)
-    const known = new Set(committed.map(({ topic, partition }) => `${topic}-${partition}`))
-    const assigned = (description?.members ?? []).flatMap(({ assignment }) => assignment)
-    const fresh = assigned.filter(({ topic, partition }) => !known.has(`${topic}-${partition}`))
-    const all = [...committed, ...fresh.map((one) => ({ ...one, offset: null }))]
-    return all.sort((a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1))
+  requested(api: string, hasArrived: () => boolean, options: WaitOptions): Promise<void> {
+    return this.until(`a request of ${api}`, options, () =>
+      hasArrived() ? { result: undefined } : { missing: 'No client has sent one.' },
+    )
   }
 
   private partitions(topic: string | undefined): readonly PartitionImage[] | null {

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Disk, MillraceError } from '@millrace/base'
+import { type ByteStreams, type Disk, type Logger, MillraceError } from '@millrace/base'
 import {
   type Admin,
   type Client,
@@ -14,19 +14,20 @@ import type { ClusterFile } from '@millrace/operations'
 import type { Node, NodeConfig } from '@millrace/server'
 import { check, CLUSTER, DEFAULTS, OPTIONS } from './arguments.ts'
 import { applyFile, splitTopics } from './cluster-file.ts'
-import { ClusterNode, notRunning } from './cluster-node.ts'
+import { ClusterNode, type ExtraListeners, notRunning } from './cluster-node.ts'
 import { type ClusterConsole, openClusterConsole } from './cluster-console.ts'
 import { type ClusterRegistry, startClusterRegistry } from './cluster-registry.ts'
 import { ClusterSecurity, type TestApplication, type TestLogin } from './cluster-security.ts'
 import { ClusterStates, type ReadOptions, type StableOptions, type WaitOptions } from './cluster-states.ts'
-import { type Imitation, OBSERVER_CLIENT_ID } from './imitation/gateway.ts'
-import { IamListener } from './imitation/iam-listener.ts'
-import { type ImitatedService, SERVICES } from './imitation/services.ts'
+import { RequestHolds } from './faults/holds.ts'
+import { OBSERVER_CLIENT_ID, withGateway } from './imitation/gateway.ts'
+import { imitation } from './imitation/imitation.ts'
+import { SERVICES } from './imitation/services.ts'
 import { buildNodeConfig, rackSettings, TIERED_STORAGE } from './node-settings.ts'
 import { type ReservedPorts, reservePorts } from './ports.ts'
 import { caCertificate } from './secured-listener.ts'
 import { type Duration, durationMs, steadyNow, TestClock } from './test-clock.ts'
-import type { Delays, Endpoint, TestCluster, TestClusterOptions } from './test-cluster.ts'
+import type { Delays, Endpoint, HoldOptions, RequestHold, TestCluster, TestClusterOptions } from './test-cluster.ts'
 import { createTopics, sendAll, type TestRecord } from './test-topics.ts'
 
 /** Short, because the nodes are killed next. */
@@ -49,6 +50,10 @@ const POLL_INTERVAL_MS = 5
  */
 export async function createTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   check('createTestCluster', OPTIONS, options)
+  return startCluster(options, null)
+}
+
+export async function startCluster(options: TestClusterOptions, extra: ExtraListeners | null): Promise<TestCluster> {
   const file =
     options.apply === undefined ? null : await (await import('@millrace/operations')).loadClusterFile(options.apply)
   const count = options.nodes ?? 1
@@ -70,9 +75,9 @@ export async function createTestCluster(options: TestClusterOptions = {}): Promi
         ...properties,
         ...security.nodeProperties,
       }
-      return buildNodeConfig(at + 1, ports, own, security)
+      return buildNodeConfig(at + 1, ports, own, { isSecured: security.isSecured, extraPorts: extra?.ports ?? [] })
     })
-    cluster = new InProcessCluster(configs, reserved, { ...options, security })
+    cluster = new InProcessCluster(configs, reserved, { ...options, security, extra })
     await cluster.startAll(options, file)
     return cluster
   } catch (error) {
@@ -84,6 +89,7 @@ export async function createTestCluster(options: TestClusterOptions = {}): Promi
 
 interface InProcessOptions extends TestClusterOptions {
   readonly security: ClusterSecurity
+  readonly extra: ExtraListeners | null
 }
 
 /** The nodes of a test cluster, the connections between them, and their clock. */
@@ -97,6 +103,7 @@ class InProcessCluster implements TestCluster {
   readonly client: Client
   readonly network = new DirectNetwork()
   private readonly clock = new TestClock()
+  private readonly holds = new RequestHolds()
   private readonly nodes: readonly ClusterNode[]
   private readonly reserved: ReservedPorts
   /** For the functions of the test cluster. */
@@ -108,7 +115,7 @@ class InProcessCluster implements TestCluster {
   private pages: ClusterConsole | null = null
 
   constructor(configs: readonly NodeConfig[], reserved: ReservedPorts, options: InProcessOptions) {
-    const { security, imitate } = options
+    const { security, imitate, extra } = options
     const { connection, clientProperties } = security.defaultLogin
     this.security = security
     this.ca = security.isSecured ? caCertificate() : null
@@ -119,8 +126,11 @@ class InProcessCluster implements TestCluster {
     const scheme = security.isSecured ? 'https' : 'http'
     this.http = configs.flatMap(({ http }) => (http === null ? [] : [`${scheme}://127.0.0.1:${http.bind.port}`]))
     this.reserved = reserved
-    const newImitation = imitate === undefined ? null : () => imitation(imitate, security)
-    const shared = { network: this.network, clock: this.clock, objects: new Map(), newImitation }
+    const intercept = (clients: ByteStreams, log: Logger): ByteStreams => {
+      const streams = this.holds.over(extra?.intercept(clients, log) ?? clients)
+      return imitate === undefined ? streams : withGateway(streams, imitation(imitate, security), log)
+    }
+    const shared = { network: this.network, clock: this.clock, objects: new Map(), intercept }
     this.nodes = configs.map(
       (config) => new ClusterNode(config, options.log?.(config.nodeId) ?? new MemoryLogger(), shared),
     )
@@ -269,6 +279,12 @@ class InProcessCluster implements TestCluster {
     disk.slow(diskMs)
   }
 
+  hold(api: string, options: HoldOptions = {}): RequestHold {
+    check('cluster.hold', CLUSTER.hold, { api, options })
+    const { hasArrived, release } = this.holds.add([api], ({ clientId }) => clientId === (options.clientId ?? clientId))
+    return { arrived: (waiting = {}) => this.states.requested(api, hasArrived, waiting), release }
+  }
+
   failDisk(id: number, path: string): void {
     this.member(id).disk.fail(path)
   }
@@ -306,6 +322,7 @@ class InProcessCluster implements TestCluster {
   async close(): Promise<void> {
     // Clients close gracefully, and would wait for a node on which a test left a fault.
     for (const node of this.nodes) node.clearFaults()
+    this.holds.releaseAll()
     await this.heal().catch(() => undefined)
     const timeoutMs = CLIENT_CLOSE_TIMEOUT_MS
     await Promise.all([
@@ -373,9 +390,4 @@ class InProcessCluster implements TestCluster {
     )
     return images.sort((a, b) => b.index - a.index)[0] ?? null
   }
-}
-
-function imitation(service: ImitatedService, security: ClusterSecurity): Imitation {
-  const iam = service === 'msk-iam' ? new IamListener(security) : null
-  return { profile: SERVICES[service], newInterceptor: iam === null ? null : () => iam.newInterceptor() }
 }

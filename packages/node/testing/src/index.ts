@@ -8,7 +8,15 @@ export { type KillableWorld, killableWorld } from '@millrace/runtime'
 export type { ImitatedService } from './imitation/services.ts'
 export { freePorts } from './ports.ts'
 export type { Duration } from './test-clock.ts'
-export type { Delays, End, Endpoint, TestCluster, TestClusterOptions } from './test-cluster.ts'
+export type {
+  Delays,
+  End,
+  Endpoint,
+  HoldOptions,
+  RequestHold,
+  TestCluster,
+  TestClusterOptions,
+} from './test-cluster.ts'
 export { createTestCluster } from './in-process-cluster.ts'
 export type { TestRecord, TestTopic } from './test-topics.ts'
 

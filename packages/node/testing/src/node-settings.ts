@@ -30,9 +30,14 @@ export function buildNodeConfig(
   id: number,
   ports: readonly number[],
   properties: Readonly<Record<string, string>>,
-  { isSecured = false } = {},
+  {
+    isSecured = false,
+    extraPorts = [],
+  }: { readonly isSecured?: boolean; readonly extraPorts?: readonly number[] } = {},
 ): NodeConfig {
-  const clients = `${isSecured ? 'CLIENTS' : 'PLAINTEXT'}://127.0.0.1:${ports[id - 1]}`
+  const main = `${isSecured ? 'CLIENTS' : 'PLAINTEXT'}://127.0.0.1:${ports[id - 1]}`
+  const clients = [main, ...extraPorts.map((port) => `EXTRA${port}://127.0.0.1:${port}`)].join()
+  const extraProtocols = extraPorts.map((port) => `,EXTRA${port}:PLAINTEXT`).join('')
   const replicas = Math.min(3, ports.length)
   const settings: Record<string, string> = {
     'process.roles': 'broker,controller',
@@ -41,7 +46,7 @@ export function buildNodeConfig(
     listeners: `${clients},CONTROLLER://${nodeName(id, isSecured)}:1`,
     'advertised.listeners': clients,
     'controller.listener.names': 'CONTROLLER',
-    'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,CLIENTS:SASL_SSL',
+    'listener.security.protocol.map': `PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,CLIENTS:SASL_SSL${extraProtocols}`,
     'log.dirs': '/data',
     'default.replication.factor': String(replicas),
     'min.insync.replicas': String(Math.max(1, replicas - 1)),

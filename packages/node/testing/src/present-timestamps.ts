@@ -1,20 +1,9 @@
 import type { ByteHandler, ByteStreams } from '@millrace/base'
-import { decodeRequest, type ProduceRequest } from '@millrace/protocol'
-import {
-  baseTimestamp,
-  crcMatches,
-  maxTimestamp,
-  readInt16,
-  readInt32,
-  setMaxTimestamp,
-  splitBatches,
-  writeInt64,
-} from '@millrace/records'
+import { ProduceApi, type ProduceRequest } from '@millrace/protocol'
+import { baseTimestamp, crcMatches, maxTimestamp, setMaxTimestamp, splitBatches, writeInt64 } from '@millrace/records'
+import { decodeFrame, RequestSplitter } from './request-splitter.ts'
 import type { TestClock } from './test-clock.ts'
 
-const PRODUCE = 0
-/** Bytes of a request up to the API key. */
-const START_BYTES = 6
 /** How old a record's timestamp can be when a client stamped it with the present: the usual delivery timeout. */
 const PRESENT_MS = 120_000
 
@@ -33,12 +22,7 @@ export function withPresentTimestamps(inner: ByteStreams, clock: TestClock): Byt
 class Requests implements ByteHandler {
   private readonly handler: ByteHandler
   private readonly clock: TestClock
-  /** Bytes of the current request that are still to pass. */
-  private passing = 0
-  /** The beginning of a request, until `needed` bytes of it are there. */
-  private begun: Uint8Array[] = []
-  private begunBytes = 0
-  private needed = 0
+  private readonly splitter = new RequestSplitter((key) => key === ProduceApi.key && this.clock.aheadMs > 0)
 
   constructor(handler: ByteHandler, clock: TestClock) {
     this.handler = handler
@@ -58,44 +42,10 @@ class Requests implements ByteHandler {
   }
 
   data(chunk: Uint8Array): void {
-    if (chunk.length <= this.passing) {
-      this.passing -= chunk.length
-      return this.handler.data(chunk)
+    for (const { bytes, isRequest } of this.splitter.push(chunk)) {
+      if (isRequest) this.correct(bytes)
+      this.handler.data(bytes)
     }
-    if (this.begunBytes + chunk.length < this.needed) return this.keep(chunk)
-    const bytes = this.begun.length === 0 ? chunk : Buffer.concat([...this.begun, chunk])
-    this.begun = []
-    this.begunBytes = 0
-    this.needed = 0
-    const end = this.readRequests(bytes)
-    this.passing = Math.max(0, end - bytes.length)
-    if (end > 0) this.handler.data(bytes.subarray(0, end))
-    if (end < bytes.length) this.keep(bytes.subarray(end))
-  }
-
-  /** Returns the end of what can pass; it may be beyond the end of `bytes`. */
-  private readRequests(bytes: Uint8Array): number {
-    let at = this.passing
-    while (at < bytes.length) {
-      this.needed = START_BYTES
-      if (at + START_BYTES > bytes.length) return at
-      const size = 4 + readInt32(bytes, at)
-      // The node rejects such a request and closes the connection.
-      if (size < START_BYTES) return Number.POSITIVE_INFINITY
-      if (readInt16(bytes, at + 4) === PRODUCE && this.clock.aheadMs > 0) {
-        this.needed = size
-        if (at + size > bytes.length) return at
-        this.correct(bytes.subarray(at + 4, at + size))
-      }
-      at += size
-    }
-    this.needed = 0
-    return at
-  }
-
-  private keep(bytes: Uint8Array): void {
-    this.begun.push(new Uint8Array(bytes))
-    this.begunBytes += bytes.length
   }
 
   private correct(frame: Uint8Array): void {
@@ -117,13 +67,8 @@ const BASE_TIMESTAMP_AT = 27
 
 /** The record batches of a produce request, as views. Empty if it cannot be decoded: the node then rejects it. */
 function findBatches(frame: Uint8Array): readonly Uint8Array[] {
-  try {
-    const { value } = decodeRequest(frame)
-    if (value === null) return []
-    return (value as ProduceRequest).topicData.flatMap(({ partitionData }) =>
-      partitionData.flatMap(({ records }) => (records === null ? [] : [records])),
-    )
-  } catch {
-    return []
-  }
+  const { topicData = [] } = (decodeFrame(frame)?.value ?? {}) as Partial<ProduceRequest>
+  return topicData.flatMap(({ partitionData }) =>
+    partitionData.flatMap(({ records }) => (records === null ? [] : [records])),
+  )
 }

@@ -55,6 +55,20 @@ export interface Delays {
   readonly diskMs?: number
 }
 
+/** Which requests of an API to hold. */
+export interface HoldOptions {
+  /** Holds only the requests of clients with this `client.id`. Default: those of all clients. */
+  readonly clientId?: string
+}
+
+/** Requests that are held on their way to the nodes. */
+export interface RequestHold {
+  /** Waits until a request is held. */
+  arrived(options?: WaitOptions): Promise<void>
+  /** Ends the fault. The held requests are delivered, except those whose connection has closed. */
+  release(): void
+}
+
 /** A cluster inside this process: the same nodes as in production, on free ports, but with their data in memory. */
 export interface TestCluster extends AsyncDisposable {
   /** `host:port` of every node, for any Kafka client. */
@@ -107,7 +121,7 @@ export interface TestCluster extends AsyncDisposable {
   inSync(topic?: string, options?: WaitOptions): Promise<void>
   /** Waits until a consumer group has finished its rebalance, optionally with the given number of `members`. */
   stable(group: string, options?: StableOptions): Promise<GroupDescription>
-  /** Waits until a group has committed the end offsets of all its partitions, or a share group has finished all records. */
+  /** Waits until a group has committed every record of its partitions, or a share group has finished all records. */
   caughtUp(group: string, options?: WaitOptions): Promise<void>
 
   /** Kills a node, like SIGKILL: only the data that it had written remains. */
@@ -139,7 +153,12 @@ export interface TestCluster extends AsyncDisposable {
    * operations. `slow(1, 0)` removes the delays.
    */
   slow(id: number, delay: number | Delays): void
-  /** Makes all reads and writes in a directory of a node's disk fail, for example in one of several `log.dirs`. */
+  /**
+   * Holds the requests of an API, such as `Produce`, `OffsetCommit` or `EndTxn`, before they reach a node. Later
+   * requests of the same connection wait behind them. The cluster's own methods, such as `send`, are not affected.
+   */
+  hold(api: string, options?: HoldOptions): RequestHold
+  /** Makes all reads and writes in a directory of a node's disk fail. A node stops when all its `log.dirs` fail. */
   failDisk(id: number, path: string): void
   /** Restores a failed directory; its content is unchanged. A node uses a failed log directory again only after a restart. */
   repairDisk(id: number, path: string): void

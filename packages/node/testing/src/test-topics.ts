@@ -61,7 +61,7 @@ export async function sendAll(
   }
 }
 
-function encode(value: unknown, what: string): Data | null {
+export function encode(value: unknown, what: string): Data | null {
   if (value === null || typeof value === 'string') return value
   if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength)
   const json = tryStringify(value)

@@ -161,3 +161,26 @@ it('says what is wrong with a call', async () => {
   expect(() => cluster.slow(1, -1)).toThrow('delay must be milliseconds')
   await expect(cluster.advance('1 week' as never)).rejects.toThrow('by must be milliseconds, or a duration')
 })
+
+// The test runner fails on an uncaught exception or an unhandled rejection.
+it.each(['a write', 'a new topic', 'retention', 'a shutdown', 'a start'] as const)(
+  'a node whose only disk fails before %s stops alone, and starts again after the repair',
+  async (step) => {
+    await using cluster = await createTestCluster({ nodes: 3, topics: { orders: { records: [{ value: 'before' }] } } })
+    const leader = await cluster.leader('orders')
+    cluster.failDisk(leader, '/data')
+    if (step === 'a new topic') await cluster.client.admin.createTopic({ name: 'invoices' })
+    if (step === 'retention') await cluster.advance('8d')
+    if (step === 'a shutdown') await cluster.stop(leader)
+    if (step === 'a start') {
+      cluster.kill(leader)
+      await cluster.start(leader).catch(() => undefined)
+    }
+    await cluster.send('orders', [{ value: 'after' }])
+    expect(() => cluster.node(leader)).toThrow('is not running')
+    cluster.repairDisk(leader, '/data')
+    await cluster.start(leader)
+    await cluster.inSync('orders')
+    expect((await cluster.records('orders')).at(-1)?.value).toBe('after')
+  },
+)

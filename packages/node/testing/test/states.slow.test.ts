@@ -110,3 +110,23 @@ it('waits for leaders and replicas', async () => {
   await cluster.start(leader)
   await cluster.inSync()
 })
+
+it('a group has caught up if only markers and aborted records follow, but not behind an open transaction', async () => {
+  await using cluster = await createTestCluster({ topics: { orders: {} }, properties: QUICK_COORDINATORS })
+  const producer = cluster.client.producer({ transactionalId: 'shop' })
+  const order = { topic: 'orders', value: 'order' }
+  const expectBehind = () => expect(cluster.caughtUp('billing', SHORT)).rejects.toMatchObject({ code: 'TIMED_OUT' })
+  await producer.transaction((tx) => tx.send(order))
+  await cluster.records('orders', { count: 1 })
+  await cluster.client.admin.groups.alterOffsets('billing', [{ topic: 'orders', partition: 0, offset: 1 }])
+  await cluster.caughtUp('billing')
+  const aborted = producer.transaction(async (tx) => {
+    await tx.send(order)
+    await expectBehind()
+    throw new Error('cancelled')
+  })
+  await expect(aborted).rejects.toThrow('cancelled')
+  await cluster.caughtUp('billing')
+  await producer.transaction((tx) => tx.send(order))
+  await expectBehind()
+})

@@ -4,6 +4,19 @@ import type { Done } from '@millrace/base'
 // Captured when the module is loaded: test runners can replace the global clocks by fake ones, which would stop the nodes.
 const steadyNow = performance.now.bind(performance)
 
+/** Unwinds the stack of a node that exits by itself, up to the callback through which its process was entered. */
+export class ProcessExit extends Error {
+  override readonly name = 'ProcessExit'
+}
+
+function runUntilExit(callback: () => void): void {
+  try {
+    callback()
+  } catch (error) {
+    if (!(error instanceof ProcessExit)) throw error
+  }
+}
+
 /** The lifecycle of a node's process. It gates every external callback: none runs while the process is paused, or after it has exited. */
 export class Lifecycle {
   private alive = true
@@ -45,7 +58,7 @@ export class Lifecycle {
   /** Runs `callback` now, or when the process resumes. It also runs after the exit, so it must check `hasExited`. */
   enter(callback: () => void): void {
     if (this.holds) this.held.push(callback)
-    else callback()
+    else runUntilExit(callback)
   }
 
   /** A callback that does nothing after the exit. */
@@ -59,7 +72,7 @@ export class Lifecycle {
   private readonly catchUp = (): void => {
     let at = 0
     try {
-      while (!this.paused && this.alive && at < this.held.length) (this.held[at++] as () => void)()
+      while (!this.paused && this.alive && at < this.held.length) runUntilExit(this.held[at++] as () => void)
     } finally {
       this.held.splice(0, at)
       if (!this.paused && this.held.length > 0) setImmediate(this.catchUp)

@@ -7,13 +7,13 @@ import {
   apiByKey,
   ApiVersionsApi,
   type ApiVersionsResponse,
-  decodeRequest,
   decodeResponse,
   encodeRequest,
   encodeResponse,
   type RequestHeader,
   responseCorrelationId,
 } from '@millrace/protocol'
+import { decodeFrame } from '../request-splitter.ts'
 import type { ServiceProfile } from './services.ts'
 
 /** The client of the test cluster's own methods. It sees the nodes as they are, so that these methods work with every service. */
@@ -25,33 +25,38 @@ export interface Interception {
   readonly request?: object
   /** These fields replace those of the node's response. */
   readonly response?: object
+  /** Sees the node's response. If it returns `close`, the connection is closed instead of carrying the response. */
+  readonly onResponse?: (response: unknown) => 'pass' | 'close'
 }
 
 /** Sees the requests of one connection. */
 export type Interceptor = (api: Api, request: unknown) => Interception
 
-/** How one node imitates a service. */
-export interface Imitation {
-  readonly profile: ServiceProfile
+/** What the gateways of one listener do. */
+export interface GatewayOptions {
+  /** The service to imitate, or null to keep the versions and limits of the node. */
+  readonly profile: ServiceProfile | null
   /** Called for each connection. */
   readonly newInterceptor: (() => Interceptor) | null
 }
 
 /** Puts a gateway into every connection that a node accepts. */
-export function withImitation(inner: ByteStreams, imitation: Imitation, log: Logger): ByteStreams {
+export function withGateway(inner: ByteStreams, options: GatewayOptions, log: Logger): ByteStreams {
   return {
     connect: (to, handler) => inner.connect(to, handler),
-    listen: (at, accept, done) => inner.listen(at, (client) => new Gateway(client, accept, { imitation, log }), done),
+    listen: (at, accept, done) => inner.listen(at, (client) => new Gateway(client, accept, { options, log }), done),
   }
 }
 
 const LENGTH_BYTES = 4
+const MAX_REQUEST_BYTES = 100 * 1024 * 1024
 
 class Gateway implements ByteStream, ByteHandler {
   readonly remote: string
   private readonly client: ByteStream
   private readonly node: ByteHandler
-  private readonly profile: ServiceProfile
+  private readonly profile: ServiceProfile | null
+  private readonly maxRequestBytes: number
   private readonly intercept: Interceptor | undefined
   private readonly log: Logger
   private readonly requests = new Frames()
@@ -63,12 +68,13 @@ class Gateway implements ByteStream, ByteHandler {
   constructor(
     client: ByteStream,
     accept: (stream: ByteStream) => ByteHandler,
-    { imitation, log }: { readonly imitation: Imitation; readonly log: Logger },
+    { options, log }: { readonly options: GatewayOptions; readonly log: Logger },
   ) {
     this.remote = client.remote
     this.client = client
-    this.profile = imitation.profile
-    this.intercept = imitation.newInterceptor?.()
+    this.profile = options.profile
+    this.maxRequestBytes = options.profile?.maxRequestBytes ?? MAX_REQUEST_BYTES
+    this.intercept = options.newInterceptor?.()
     this.log = log
     this.node = accept(this)
   }
@@ -82,12 +88,12 @@ class Gateway implements ByteStream, ByteHandler {
       const admitted = this.isClosed ? null : this.admit(frame)
       if (admitted !== null) this.node.data(admitted)
     }
-    if (this.requests.nextBytes > this.profile.maxRequestBytes) this.refuse(this.tooLarge)
+    if (this.requests.nextBytes > this.maxRequestBytes) this.refuse(this.tooLarge)
   }
 
   write(parts: readonly Uint8Array[], written?: () => void): boolean {
     const frames = parts.flatMap((part) => this.responses.push(part)).flatMap((frame) => this.rewrite(frame))
-    if (frames.length > 0) return this.client.write(frames, written)
+    if (frames.length > 0 && !this.isClosed) return this.client.write(frames, written)
     if (written !== undefined) setImmediate(written)
     return true
   }
@@ -118,26 +124,28 @@ class Gateway implements ByteStream, ByteHandler {
   }
 
   private get tooLarge(): string {
-    return `the request is larger than ${this.profile.maxRequestBytes} bytes`
+    return `the request is larger than ${this.maxRequestBytes} bytes`
   }
 
   /** The frame for the node; null if the connection was closed instead. */
   private admit(frame: Buffer): Uint8Array | null {
-    if (frame.length - LENGTH_BYTES > this.profile.maxRequestBytes) return this.refuse(this.tooLarge)
-    const decoded = decodeOrNull(frame.subarray(LENGTH_BYTES))
+    if (frame.length - LENGTH_BYTES > this.maxRequestBytes) return this.refuse(this.tooLarge)
+    const decoded = decodeFrame(frame)
     if (decoded === null || decoded.header.clientId === OBSERVER_CLIENT_ID) return frame
     const { header, value } = decoded
     const { api, apiVersion, correlationId, clientId } = header
-    if (api.key === ApiVersionsApi.key) {
-      this.rewrites.set(correlationId, (body) => limitVersions(this.profile, header, body))
+    const { profile } = this
+    if (profile !== null && api.key === ApiVersionsApi.key) {
+      this.rewrites.set(correlationId, (body) => limitVersions(profile, header, body))
       return frame
     }
-    if (apiVersion > (this.profile.versions[api.name] ?? -1))
+    if (profile !== null && apiVersion > (profile.versions[api.name] ?? -1))
       return this.refuse(`it does not support version ${apiVersion} of ${api.name}`)
-    const { request, response } = (value === null ? undefined : this.intercept?.(api, value)) ?? {}
-    if (response !== undefined)
+    const { request, response, onResponse } = (value === null ? undefined : this.intercept?.(api, value)) ?? {}
+    if (response !== undefined || onResponse !== undefined)
       this.rewrites.set(correlationId, (body) => {
         const original = decodeResponse(api, apiVersion, body).value as object
+        if (onResponse?.(original) === 'close') this.close()
         return encodeResponse(api, apiVersion, correlationId, { ...original, ...response })
       })
     return request === undefined
@@ -157,15 +165,6 @@ class Gateway implements ByteStream, ByteHandler {
   private refuse(reason: string): null {
     if (!this.isClosed) this.log.warn({ client: this.remote, reason }, 'the imitated service closed a connection')
     this.close()
-    return null
-  }
-}
-
-/** Null for bytes that are no request, which are left to the node. */
-function decodeOrNull(body: Uint8Array): ReturnType<typeof decodeRequest> | null {
-  try {
-    return decodeRequest(body)
-  } catch {
     return null
   }
 }
