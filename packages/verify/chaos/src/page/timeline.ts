@@ -1,13 +1,20 @@
-import { countText } from '@millrace/base'
 import type { PageDocument, PageElement } from './browser.ts'
 import type { PageData } from './page-data.ts'
+
+export interface TimelineData extends Pick<
+  PageData,
+  'seconds' | 'healed' | 'succeeded' | 'failed' | 'unknown' | 'bars' | 'gaps'
+> {
+  /** What a red bar means. Default: `no majority`. */
+  readonly severeText?: string
+}
 
 /**
  * Draws the timeline in the browser. The page embeds the source of this class, so it must be self-contained.
  */
 export class Timeline {
   private readonly document: PageDocument
-  private readonly data: PageData
+  private readonly data: TimelineData
   private readonly root: PageElement
   private from = 0
   private to: number
@@ -19,7 +26,7 @@ export class Timeline {
   private readonly chartHeight = 170
   private readonly lostHeight = 44
 
-  constructor(document: PageDocument, data: PageData) {
+  constructor(document: PageDocument, data: TimelineData) {
     this.document = document
     this.data = data
     this.to = data.seconds
@@ -99,7 +106,7 @@ export class Timeline {
       const bar = this.shape('rect', { x: start, y: y + 2, width, height: rowHeight - 4, rx: 2 })
       bar.setAttribute('class', majority ? 'fault' : 'fault severe')
       const title = this.shape('title', {})
-      const rest = majority ? '' : ', no majority'
+      const rest = majority ? '' : `, ${this.data.severeText ?? 'no majority'}`
       title.textContent = `${kind}, ${detail}${rest}: ${this.clock(from)} to ${this.clock(to)}`
       bar.append(title)
       svg.append(bar)
@@ -206,7 +213,7 @@ export class Timeline {
   }
 
   private short(count: number): string {
-    return count < 10 ? String(Math.round(count * 10) / 10) : countText(Math.round(count))
+    return count < 10 ? String(Math.round(count * 10) / 10) : Math.round(count).toLocaleString('en-US')
   }
 
   private clock(second: number): string {
