@@ -7,6 +7,16 @@ export type { ReadOptions, StableOptions, WaitOptions } from './cluster-states.t
 export { type KillableWorld, killableWorld } from '@millrace/runtime'
 export type { ImitatedService } from './imitation/services.ts'
 export { freePorts } from './ports.ts'
+export { checkService } from './service/check-service.ts'
+export type { ServiceCheckOptions } from './service/options.ts'
+export {
+  formatServiceReport,
+  type ServiceDifference,
+  type ServiceEvent,
+  type ServiceFinding,
+  type ServiceReport,
+  type ServiceRunResult,
+} from './service/report.ts'
 export type { Duration } from './test-clock.ts'
 export type {
   Delays,

@@ -1,5 +1,5 @@
 import { createClient } from '@millrace/client'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { createTestCluster } from '../src/index.ts'
 import { RequestSplitter } from '../src/request-splitter.ts'

@@ -65,3 +65,11 @@ test('the registry of a cluster with logins and access rules works, too', async 
   await using cluster: TestCluster = await createTestCluster({ registry: true, users: { ann: 'secret' }, properties })
   expect(await schemaRegistry({ url: cluster.registry }).admin.register('a', { schema: ORDER })).toBe(1)
 })
+
+test.each([
+  [{ acls: [] }, 401],
+  [{ users: { ann: 'secret' } }, 200],
+])('with %j, the registry answers a request without a login with %i', async (options, status) => {
+  await using cluster = await createTestCluster({ registry: true, ...options })
+  expect((await fetch(`${cluster.registry}/subjects`)).status).toBe(status)
+})

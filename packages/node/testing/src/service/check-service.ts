@@ -1,0 +1,228 @@
+import { MillraceError } from '@millrace/base'
+import { steadyNow, TestClock } from '../test-clock.ts'
+import { describeEvents, explainFailure, explainInstability } from './findings.ts'
+import { type CheckSettings, readOptions, type ServiceCheckOptions } from './options.ts'
+import type { ServiceReport, ServiceRunResult } from './report.ts'
+import { normalizer } from './results.ts'
+import { NotExercised, type Recording, type RunContext, type RunPlan, runService } from './run.ts'
+import { type PlannedScenario, planScenarios, triggerOf } from './scenarios.ts'
+import { partitionName } from './topics.ts'
+import { compare, conclude, type Expectation, suggestIgnore } from './verdict.ts'
+
+/** The test cluster would shift a more recent timestamp when its clock jumps, and the runs would differ. */
+const INPUT_AGE_MS = 121_000
+/** Longer holds would run into the request timeouts of clients. */
+const MAX_COMMIT_WINDOW_MS = 20_000
+const NO_FAULTS = 'The service runs without faults.'
+
+/**
+ * Checks whether a service in any language loses, doubles or reorders records when it fails. It runs the service twice
+ * without faults and then through each scenario, each time on a new cluster, and compares the results. It rejects if
+ * the service does not work without faults. Findings do not reject, so assert the `verdict`.
+ *
+ * @example
+ * const report = await checkService({ command: ['node', 'billing.js'], inputs: { orders }, outputs: ['invoices'] })
+ * expect(report.verdict, formatServiceReport(report)).toBe('passed')
+ */
+export async function checkService(options: ServiceCheckOptions): Promise<ServiceReport> {
+  return new ServiceCheck(readOptions(options)).run()
+}
+
+async function commitNextPhase({ feed, deployment }: RunContext): Promise<void> {
+  await feed.writeNext()
+  await deployment.until(feed.pendingCommits)
+}
+
+class ServiceCheck {
+  private readonly settings: CheckSettings
+  private readonly normalize: ReturnType<typeof normalizer>
+  private readonly timestamp = new TestClock().realMs() - INPUT_AGE_MS
+  private readonly runs: ServiceRunResult[] = []
+  private commitWindowMs = 0
+
+  constructor(settings: CheckSettings) {
+    this.settings = settings
+    this.normalize = normalizer(settings.ignore)
+  }
+
+  async run(): Promise<ServiceReport> {
+    const { guarantee, ignore, outputs, scenarios: names } = this.settings
+    const scenarios = planScenarios(names, outputs)
+    const first = await this.runFirst()
+    const unordered = { results: first.results, guarantee, ignore, orderedTopics: [] }
+    const second = await this.runControl('no-faults-2', unordered)
+    if (second.unstable !== null) return second.unstable
+    const orderedTopics = this.topicsWithInputOrder(first).filter(
+      (topic) => compare({ ...unordered, orderedTopics: [topic] }, second.results).length === 0,
+    )
+    const results: ServiceRunResult[] = []
+    for (const scenario of scenarios)
+      results.push(await this.runScenario(scenario, first, { ...unordered, orderedTopics }))
+    // A value that changes rarely, such as the minute, can be equal in the first two runs.
+    if (results.some(({ finding }) => finding?.differences.some(({ kind }) => kind === 'unexpected'))) {
+      const { unstable } = await this.runControl('no-faults-3', unordered)
+      if (unstable !== null) return { ...unstable, runs: this.runs.filter((run) => !results.includes(run)) }
+    }
+    const conclusion = conclude(results, { areNamed: names !== undefined })
+    return { ...conclusion, guarantee, runs: this.runs, suggestedIgnore: [], notes: this.notes(first, orderedTopics) }
+  }
+
+  /** Records the expected results, and measures how long the service takes to commit. */
+  private async runFirst(): Promise<Recording> {
+    const name = 'no-faults-1'
+    const warmUp = async (context: RunContext): Promise<void> => {
+      await commitNextPhase(context)
+      const startMs = steadyNow()
+      await context.feed.writeNext()
+      await commitNextPhase(context)
+      this.commitWindowMs = Math.min(1.2 * (steadyNow() - startMs) + this.settings.settleMs, MAX_COMMIT_WINDOW_MS)
+    }
+    const recording = await this.record(name, { warmUp })
+    if (recording.results.length === 0 && this.settings.effects === undefined) {
+      const written = [...writtenTopics(recording)].join(', ') || 'no topic'
+      throw new MillraceError(
+        'REQUEST_REFUSED',
+        `The service committed its input, but ${this.settings.outputs.join(', ')} got no committed record. It wrote to ${written}.`,
+        {
+          fix: 'Check the input and --output. Clear stored state with --reset, and raise --settle if the output comes late.',
+        },
+      )
+    }
+    this.requireEffects(recording)
+    this.report({ name, description: NO_FAULTS, outcome: 'passed' }, recording)
+    return recording
+  }
+
+  /** Runs without faults again. The input arrives in another valid order, on which the results must not depend. */
+  private async runControl(
+    name: string,
+    expectation: Expectation,
+  ): Promise<Pick<Recording, 'results'> & { readonly unstable: ServiceReport | null }> {
+    const recording = await this.record(name, { warmUp: ({ feed }) => feed.writeByPartition() }, expectation)
+    this.requireEffects(recording)
+    const { results } = recording
+    const differences = compare(expectation, results)
+    if (differences.length === 0) {
+      this.report({ name, description: NO_FAULTS, outcome: 'passed' }, recording)
+      return { results, unstable: null }
+    }
+    const suggestedIgnore = suggestIgnore(expectation, results)
+    this.report(
+      { name, description: NO_FAULTS, outcome: 'failed', finding: explainInstability(differences, suggestedIgnore) },
+      recording,
+    )
+    const summary = 'The results differ between two runs without faults, so no scenario can be judged.'
+    return {
+      results,
+      unstable: {
+        verdict: 'unstable',
+        summary,
+        guarantee: expectation.guarantee,
+        runs: this.runs,
+        suggestedIgnore,
+        notes: [],
+      },
+    }
+  }
+
+  private async runScenario(
+    scenario: PlannedScenario,
+    first: Recording,
+    expectation: Expectation,
+  ): Promise<ServiceRunResult> {
+    const { name, description, at, topics } = scenario
+    const trigger = triggerOf(scenario)
+    if (!first.events.some((event) => trigger({ ...event, records: event.results }))) {
+      const reason =
+        at === 'output'
+          ? `The service writes nothing to ${topics.join(', ') || 'an output topic'}.`
+          : 'The service uses no transactions.'
+      return this.report({ name, description, outcome: 'not exercised', reason })
+    }
+    const fault = (context: RunContext): Promise<void> =>
+      scenario.inject(context, { trigger, commitWindowMs: this.commitWindowMs })
+    const recording = await this.record(name, { warmUp: commitNextPhase, fault }, expectation)
+    const { interruption, results } = recording
+    const reason = interruption?.message ?? null
+    if (interruption instanceof NotExercised)
+      return this.report({ name, description, outcome: 'not exercised', reason }, recording)
+    const differences = compare(expectation, results)
+    // A service need not repeat a failed commit before its next record, so a stall with correct results is no finding.
+    if (differences.length === 0) return this.report({ name, description, outcome: 'passed', reason }, recording)
+    const finding = explainFailure(name, recording, { differences, ignore: expectation.ignore })
+    return this.report({ name, description, outcome: 'failed', finding }, recording)
+  }
+
+  private record(name: string, plan: Pick<RunPlan, 'warmUp' | 'fault'>, expectation?: Expectation): Promise<Recording> {
+    this.settings.signal?.throwIfAborted()
+    this.settings.onProgress?.(name, null)
+    return runService(this.settings, {
+      ...plan,
+      timestamp: this.timestamp,
+      ...(expectation && {
+        isComplete: (results) => compare(expectation, results).every(({ kind }) => kind !== 'lost'),
+      }),
+    })
+  }
+
+  private report(
+    run: Pick<ServiceRunResult, 'name' | 'description' | 'outcome'> & Partial<ServiceRunResult>,
+    recording?: Recording,
+  ): ServiceRunResult {
+    const { durationMs = 0, log = '', events = [] } = recording ?? {}
+    const { reason = null, finding = null } = run
+    const result = { ...run, reason, finding, durationMs, log, events: describeEvents(events, this.settings.ignore) }
+    this.runs.push(result)
+    this.settings.onProgress?.(run.name, result)
+    return result
+  }
+
+  /** Effects that are left from an earlier run would hide every loss. */
+  private requireEffects({ initialEffects, results }: Recording): void {
+    const { effects, guarantee, ignore } = this.settings
+    const final = results.filter(({ topic }) => topic === null)
+    if (
+      effects === undefined ||
+      compare({ results: initialEffects, guarantee, ignore, orderedTopics: [] }, final).length > 0
+    )
+      return
+    throw new MillraceError('REQUEST_REFUSED', 'The effects are the same before and after a run of the service.', {
+      fix: 'Check that --effects prints what the service stores, and that --reset clears it.',
+    })
+  }
+
+  /** Kafka keeps the order of an output key only if all its records come from one partition. A queue keeps none. */
+  private topicsWithInputOrder({ input, results, events }: Recording): readonly string[] {
+    if (events.some(({ text }) => text.startsWith('ShareFetch'))) return []
+    const sources = new Map(
+      [...Map.groupBy(input, ({ keyText }) => keyText)].map(([key, all]) => [
+        key,
+        new Set(all.map(partitionName)).size,
+      ]),
+    )
+    const hasOneSource = (result: Recording['results'][number]): boolean => {
+      const key = JSON.stringify(result.fields['key'])
+      // An ignored part of the key could join several keys into one.
+      return this.normalize(result).key?.length === key.length && sources.get(key) === 1
+    }
+    return this.settings.outputs.filter((topic) =>
+      results.every((result) => result.topic !== topic || hasOneSource(result)),
+    )
+  }
+
+  private notes(first: Recording, orderedTopics: readonly string[]): readonly string[] {
+    const { outputs, effects } = this.settings
+    const unnamed = [...writtenTopics(first)].filter((topic) => !outputs.includes(topic))
+    const unordered = outputs.filter((topic) => !orderedTopics.includes(topic))
+    return [
+      unnamed.length > 0 && `The service also writes to ${unnamed.join(', ')}, which was not compared; see --output.`,
+      unordered.length > 0 &&
+        `The order in ${unordered.join(', ')} was not checked, because its keys do not follow the order of the input.`,
+      effects === undefined && 'Effects outside Kafka were not compared; see --effects.',
+    ].filter((note) => note !== false)
+  }
+}
+
+function writtenTopics({ events }: Recording): ReadonlySet<string> {
+  return new Set(events.flatMap(({ results }) => results.flatMap(({ topic }) => topic ?? [])))
+}

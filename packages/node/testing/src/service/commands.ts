@@ -1,0 +1,151 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { durationText, MillraceError, parseExactJson } from '@millrace/base'
+import { steadyNow } from '../test-clock.ts'
+import type { CheckSettings } from './options.ts'
+import { ProcessGroup, type ProcessOptions } from './process-group.ts'
+import type { Result } from './results.ts'
+
+const POLL_INTERVAL_MS = 20
+const LOG_CHARACTERS = 16_000
+const SHOWN_LOG_LINES = 15
+const MAX_OUTPUT_CHARACTERS = 64 * 1024 * 1024
+const KILL_TIMEOUT_MS = 5_000
+
+/** Polls a condition, and resolves with false if the time is up first. */
+export async function waitFor(
+  isMet: () => boolean | Promise<boolean>,
+  timeoutMs: number,
+  signal?: AbortSignal,
+): Promise<boolean> {
+  for (let leftMs = timeoutMs; ;) {
+    signal?.throwIfAborted()
+    const startMs = steadyNow()
+    if (await isMet()) return true
+    if (leftMs <= 0) return false
+    await sleep(POLL_INTERVAL_MS)
+    // While this process does not run, the service has no broker, so a long gap does not count against it.
+    leftMs -= Math.min(steadyNow() - startMs, 1_000)
+  }
+}
+
+/** Runs the user's commands during one run, and owns their processes and their directory. */
+export class Commands {
+  private readonly settings: CheckSettings
+  private readonly directory = mkdtempSync(join(tmpdir(), 'millrace-service-'))
+  private readonly processes: ProcessGroup[] = []
+  private readonly variables: Readonly<Record<string, string>>
+  private output = ''
+
+  constructor(settings: CheckSettings, { broker, registry }: { readonly broker: string; readonly registry: string }) {
+    this.settings = settings
+    this.variables = {
+      ...addressVariables(broker),
+      MILLRACE_RUN_DIR: this.directory,
+      ...(registry !== '' && { SCHEMA_REGISTRY_URL: registry }),
+    }
+  }
+
+  /** The end of what the instances have printed. */
+  get log(): string {
+    return this.output
+  }
+
+  /** The last lines of the log, as the end of an error message. */
+  get logExcerpt(): string {
+    return excerpt(this.output)
+  }
+
+  startInstance(instance: number, port: number): ProcessGroup {
+    const variables = { ...addressVariables(`127.0.0.1:${port}`), MILLRACE_INSTANCE: String(instance) }
+    return this.spawn(
+      this.settings.command,
+      variables,
+      (text) => (this.output = (this.output + text).slice(-LOG_CHARACTERS)),
+    )
+  }
+
+  async reset(): Promise<void> {
+    const { reset } = this.settings
+    if (reset !== undefined) await (typeof reset === 'string' ? this.run('--reset', reset) : this.call('reset', reset))
+  }
+
+  async effects(): Promise<readonly Result[]> {
+    const { effects } = this.settings
+    if (effects === undefined) return []
+    const text =
+      typeof effects === 'string'
+        ? await this.run('--effects', effects)
+        : JSON.stringify(await this.call('effects', effects), (_, value: unknown) =>
+            typeof value === 'bigint' ? String(value) : value,
+          )
+    const whole = parseExactJson(text)
+    const lines = text.split(/\r?\n/).filter((line) => line.trim() !== '')
+    const all = whole === undefined ? lines.map((line) => parseExactJson(line) ?? line) : [whole].flat()
+    return all.map((effect) => ({ topic: null, fields: { effect } }))
+  }
+
+  async close(): Promise<void> {
+    for (const group of this.processes) group.kill()
+    await waitFor(() => this.processes.every(({ ending }) => ending !== null), KILL_TIMEOUT_MS)
+    rmSync(this.directory, { recursive: true, force: true, maxRetries: 3 })
+  }
+
+  private spawn(
+    command: CheckSettings['command'],
+    variables: NodeJS.ProcessEnv,
+    onOutput: ProcessOptions['onOutput'],
+  ): ProcessGroup {
+    const { cwd, env } = this.settings
+    const group = new ProcessGroup(command, {
+      cwd,
+      env: { ...process.env, ...env, ...this.variables, ...variables },
+      onOutput,
+    })
+    this.processes.push(group)
+    return group
+  }
+
+  private async call<T>(option: string, hook: (directory: string) => T): Promise<Awaited<T>> {
+    const { timeoutMs, signal } = this.settings
+    const result = Promise.resolve(hook(this.directory))
+    let isSettled = false
+    void Promise.allSettled([result]).then(() => (isSettled = true))
+    if (await waitFor(() => isSettled, timeoutMs, signal)) return result
+    throw new MillraceError('TIMED_OUT', `The function ${option} did not finish within ${durationText(timeoutMs)}.`)
+  }
+
+  private async run(option: string, command: string): Promise<string> {
+    const { timeoutMs, signal } = this.settings
+    const printed = { stdout: '', stderr: '' }
+    let problem: string | undefined
+    const group = this.spawn(command, {}, (text, stream) => {
+      if ((printed[stream] += text).length <= MAX_OUTPUT_CHARACTERS) return
+      problem = 'printed more than 64 MiB'
+      group.kill()
+    })
+    if (!(await waitFor(() => group.ending !== null, timeoutMs, signal)))
+      problem = `did not finish within ${durationText(timeoutMs)}`
+    group.kill()
+    if (problem === undefined && group.hasSucceeded) return printed.stdout
+    throw new MillraceError(
+      'IO_FAILED',
+      `The command of ${option} ${problem ?? group.ending}.${excerpt(printed.stderr)}`,
+      {
+        fix: `Check that it works on its own: ${command}`,
+      },
+    )
+  }
+}
+
+/** Quarkus and Spring Boot read the other two variables without any change to the service. */
+function addressVariables(address: string): Readonly<Record<string, string>> {
+  return { KAFKA_BROKERS: address, KAFKA_BOOTSTRAP_SERVERS: address, SPRING_KAFKA_BOOTSTRAP_SERVERS: address }
+}
+
+function excerpt(output: string): string {
+  const lines = output.slice(-LOG_CHARACTERS).trimEnd().split('\n').slice(-SHOWN_LOG_LINES)
+  return output.trim() === '' ? '' : ` Its last output:\n${lines.map((line) => `  | ${line}`).join('\n')}`
+}

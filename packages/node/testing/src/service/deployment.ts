@@ -1,0 +1,184 @@
+import { durationText, MillraceError } from '@millrace/base'
+import type { GroupDescription } from '@millrace/client'
+import { steadyNow } from '../test-clock.ts'
+import type { TestCluster } from '../test-cluster.ts'
+import { type Commands, waitFor } from './commands.ts'
+import type { CheckSettings } from './options.ts'
+import type { ProcessGroup } from './process-group.ts'
+import type { Traffic } from './traffic.ts'
+
+/** The service did not reach a state in time, or did not keep running. */
+export class Stall extends MillraceError {
+  constructor(message: string, fix: string) {
+    super('TIMED_OUT', message, { fix })
+  }
+}
+
+/** What the service has not done yet, as a phrase after "did not", and what to do if it never does. */
+export interface Pending {
+  readonly what: string
+  readonly fix: string
+}
+
+export interface DeploymentDeps {
+  readonly settings: CheckSettings
+  readonly cluster: TestCluster
+  readonly traffic: Traffic
+  readonly commands: Commands
+}
+
+const MAX_RESTARTS = 5
+/** The time from SIGTERM to SIGKILL, as with `docker stop`. */
+const GRACE_PERIOD_MS = 10_000
+/** A state is read after each event, and at this interval without one. */
+const IDLE_POLL_INTERVAL_MS = 200
+
+/**
+ * Runs the instances of a service as an orchestrator does. When one is gone, the broker's clock jumps past its session
+ * and transaction timeouts, so that nobody waits for them.
+ */
+export class Deployment {
+  private readonly deps: DeploymentDeps
+  /** The instances that should be running. One that is paused or being stopped is not among them. */
+  private readonly active = new Map<number, ProcessGroup>()
+  private isPaused = false
+  /** Null until the fault, before which the service has no reason to exit. */
+  private restartsLeft: number | null = null
+
+  constructor(deps: DeploymentDeps) {
+    this.deps = deps
+  }
+
+  start(instance: number): void {
+    const { traffic, commands } = this.deps
+    traffic.forgetFetches()
+    traffic.note(instance, { kind: 'process', text: 'starts' })
+    this.active.set(
+      instance,
+      commands.startInstance(instance, traffic.ports[instance - 1] ?? (traffic.ports[0] as number)),
+    )
+  }
+
+  /** Crashing is a valid response to a fault, so from now on the first instance is restarted if it exits. */
+  allowRestarts(): void {
+    this.restartsLeft ??= MAX_RESTARTS
+  }
+
+  /** Signals an instance immediately. The returned function waits for its exit, and kills it after the grace period. */
+  end(instance: number, signal: 'SIGKILL' | 'SIGTERM', kind: 'fault' | 'process' = 'fault'): () => Promise<void> {
+    const { traffic, settings } = this.deps
+    const group = this.active.get(instance)
+    if (group === undefined) return () => Promise.resolve()
+    this.active.delete(instance)
+    group.signal(signal)
+    traffic.note(instance, { kind, text: signal })
+    return async () => {
+      if (signal === 'SIGTERM') {
+        await waitFor(() => group.ending !== null, GRACE_PERIOD_MS, settings.signal)
+        traffic.note(instance, {
+          kind: 'process',
+          text: group.ending ?? `SIGKILL after ${durationText(GRACE_PERIOD_MS)}`,
+        })
+      }
+      await this.remove(group)
+    }
+  }
+
+  /** Pauses the first instance beyond its session timeout. Resolves with the function that resumes it. */
+  async pause(): Promise<() => void> {
+    const { traffic } = this.deps
+    const group = this.active.get(1) as ProcessGroup
+    this.active.delete(1)
+    this.isPaused = true
+    group.signal('SIGSTOP')
+    traffic.note(1, { kind: 'fault', text: 'SIGSTOP, until its session has expired' })
+    await this.expireSessions()
+    return () => {
+      this.active.set(1, group)
+      this.isPaused = false
+      group.signal('SIGCONT')
+      traffic.note(1, { kind: 'fault', text: 'SIGCONT' })
+    }
+  }
+
+  /** Expires all sessions, unless at most `expected` members are left. */
+  async expireSessions(expected = 0): Promise<void> {
+    const { cluster, traffic } = this.deps
+    if ((await this.groups()).flatMap(({ members }) => members).length > expected)
+      await cluster.advance(traffic.timeouts.sessionMs + 1)
+  }
+
+  /** Describes the service's groups that have members. */
+  async groups(): Promise<readonly GroupDescription[]> {
+    const { cluster, traffic } = this.deps
+    return (await cluster.client.admin.groups.describe([...traffic.groups])).filter(({ members }) => members.length > 0)
+  }
+
+  /** Supervises the instances until a state is reached. Resolves with false if the time is up first. */
+  within(timeoutMs: number, isReached: () => boolean | Promise<boolean>): Promise<boolean> {
+    const { traffic, settings } = this.deps
+    let [seenEvents, polledMs] = [-1, 0]
+    const poll = async (): Promise<boolean> => {
+      await this.supervise()
+      if (seenEvents === traffic.events.length && steadyNow() < polledMs + IDLE_POLL_INTERVAL_MS) return false
+      seenEvents = traffic.events.length
+      polledMs = steadyNow()
+      return isReached()
+    }
+    return waitFor(poll, timeoutMs, settings.signal)
+  }
+
+  /** Waits until nothing is pending. Throws `Stall` at the deadline. */
+  async until(findPending: () => Pending | null | Promise<Pending | null>): Promise<void> {
+    const { settings, commands } = this.deps
+    if (await this.within(settings.timeoutMs, async () => (await findPending()) === null)) return
+    const pending = await findPending()
+    if (pending === null) return
+    const message = `Within ${durationText(settings.timeoutMs)}, the service did not ${pending.what}.${commands.logExcerpt}`
+    throw new Stall(message, `${pending.fix} If it only needs more time, raise --timeout.`)
+  }
+
+  private async supervise(): Promise<void> {
+    const { traffic, commands } = this.deps
+    const [instance, group] = [...this.active].find(([, { ending }]) => ending !== null) ?? []
+    if (instance === undefined || !group?.ending) return
+    traffic.note(instance, { kind: 'process', text: group.ending })
+    if (!this.restartsLeft) {
+      const again = this.restartsLeft === 0 ? `, also after ${MAX_RESTARTS} restarts` : ''
+      throw new Stall(
+        `The service ${group.ending}${again}.${commands.logExcerpt}`,
+        'The command must run the service in the foreground until it gets a signal.',
+      )
+    }
+    this.restartsLeft--
+    this.active.delete(instance)
+    await this.remove(group)
+    this.start(instance)
+  }
+
+  private async remove(group: ProcessGroup): Promise<void> {
+    const { cluster, traffic, settings } = this.deps
+    const { timeoutMs, signal } = settings
+    const isLast = this.active.size === 0 && !this.isPaused
+    group.kill()
+    if (!(await waitFor(() => group.ending !== null && (!isLast || traffic.openConnections === 0), timeoutMs, signal)))
+      throw new MillraceError('REQUEST_REFUSED', 'The service is still connected after its process group was killed.', {
+        fix: 'Stop it yourself. Then start it directly, not through a container, a daemon or setsid.',
+      })
+    if (!isLast) return
+    await this.expireSessions()
+    if (traffic.timeouts.transactionMs > 0 && !(await waitFor(() => this.expireTransactions(), timeoutMs, signal)))
+      throw new MillraceError(
+        'TIMED_OUT',
+        `The test cluster at ${cluster.bootstrap.join()} did not end an open transaction.`,
+      )
+  }
+
+  /** Resolves with true once every transaction has its markers, so that all committed output can be read. */
+  private async expireTransactions(): Promise<boolean> {
+    const { cluster, traffic } = this.deps
+    const open = await cluster.client.admin.transactions.list({ states: ['Ongoing', 'PrepareCommit', 'PrepareAbort'] })
+    if (open.some(({ state }) => state === 'Ongoing')) await cluster.advance(traffic.timeouts.transactionMs)
+    return open.length === 0
+  }
+}

@@ -1,0 +1,96 @@
+import { pluralize } from '@millrace/base'
+import { groupProgress, progressText } from '../group-progress.ts'
+import type { DeploymentDeps, Pending } from './deployment.ts'
+import { invalid } from './options.ts'
+import { type InputRecord, partitionName, type ServiceTopics, splitPhases } from './topics.ts'
+
+interface FeedDeps extends Omit<DeploymentDeps, 'commands'> {
+  readonly topics: ServiceTopics
+}
+
+/** Writes the input in its phases, and knows from fetches and commits how far the service is. */
+export class Feed {
+  /** The partitions that have input. */
+  readonly partitions: readonly string[]
+  private readonly deps: FeedDeps
+  private readonly phases: (readonly InputRecord[])[]
+
+  constructor(deps: FeedDeps, input: readonly InputRecord[]) {
+    this.deps = deps
+    this.partitions = [...new Set(input.map(partitionName))]
+    this.phases = [...splitPhases(input)]
+    if (this.phases.some((phase) => phase.length === 0))
+      throw invalid(
+        `The input has ${pluralize(input.length, 'record')}, and no partition gets the three that are needed before, during and after a fault.`,
+        'Give more records. A dozen, three for each of four keys, work well.',
+      )
+  }
+
+  get hasMore(): boolean {
+    return this.phases.length > 0
+  }
+
+  /** Whether a partition has records in each of the remaining phases. */
+  continuesIn(partition: string): boolean {
+    return this.phases.every((phase) => phase.some((record) => partitionName(record) === partition))
+  }
+
+  writeNext(): Promise<void> {
+    return this.write(this.phases.shift() ?? [])
+  }
+
+  /** Writes all input, one partition after the other from the last to the first, as a fault might deliver it. */
+  async writeByPartition(): Promise<void> {
+    for (const records of [...Map.groupBy(this.phases.splice(0).flat(), partitionName).values()].reverse())
+      await this.write(records)
+  }
+
+  /** Returns null if the service fetches from every partition that has input. */
+  readonly pendingFetches = (): Pending | null => {
+    const { traffic } = this.deps
+    const unread = this.partitions.filter((partition) => !traffic.hasFetched(partition))
+    if (unread.length === 0) return null
+    if (traffic.openConnections > 0)
+      return {
+        what: `fetch from ${unread.join(', ')}`,
+        fix: 'Check the topics of --input, and that the service uses neither TLS nor SASL.',
+      }
+    return {
+      what: `connect to 127.0.0.1:${traffic.ports[0]}`,
+      fix: 'Let it read its address from KAFKA_BROKERS, or name its port with --port. The broker has neither TLS nor SASL.',
+    }
+  }
+
+  /** Resolves with null if the service has committed all input so far, and all that it has written for itself. */
+  readonly pendingCommits = async (): Promise<Pending | null> => {
+    const { cluster, traffic, settings } = this.deps
+    const seenEvents = traffic.events.length
+    const isTable = (topic: string): boolean =>
+      settings.topics[topic]?.records !== undefined && !Object.hasOwn(settings.inputs, topic)
+    const groups = await Promise.all([...traffic.groups].map((group) => groupProgress(cluster.client.admin, group)))
+    const all = groups.flat().filter(({ topic }) => !isTable(topic))
+    const behind = all.filter(({ isCaughtUp }) => !isCaughtUp)
+    const unknown = this.partitions.filter(
+      (partition) => !all.some((progress) => partitionName(progress) === partition),
+    )
+    // The groups are not read atomically, so one may have given another new work in the meantime.
+    const hasNewWork = traffic.events
+      .slice(seenEvents)
+      .some(({ records = [] }) => records.some(({ topic }) => all.some((progress) => progress.topic === topic)))
+    if (behind.length + unknown.length === 0 && !hasNewWork) return null
+    const isOffByOne = behind.length > 0 && behind.every(({ offset, end }) => offset !== null && offset + 1 === end)
+    return {
+      what: `commit its input (${[...behind.map(progressText), ...unknown.map((name) => `${name} at no offset`)].join(', ')})`,
+      fix: isOffByOne
+        ? 'Commit the offset of the next record, which is the offset of the handled record plus 1.'
+        : 'The service must commit or acknowledge every record, in a group with a fixed name. Give lookup tables with --table.',
+    }
+  }
+
+  private async write(records: readonly InputRecord[]): Promise<void> {
+    if (records.length === 0) return
+    const text = `${pluralize(records.length, 'input record')} for ${[...new Set(records.map(partitionName))].sort().join(', ')}`
+    this.deps.traffic.note(null, { kind: 'input', text })
+    await this.deps.topics.write(records)
+  }
+}

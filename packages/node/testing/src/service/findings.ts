@@ -1,0 +1,167 @@
+// Explains the differences of a run. This file is pure.
+import { commandText, pluralize } from '@millrace/base'
+import { type ServiceDifference, type ServiceEvent, type ServiceFinding, shorten } from './report.ts'
+import { normalizer } from './results.ts'
+import type { RecordedEvent, Recording } from './run.ts'
+
+type Advice = Pick<ServiceFinding, 'cause' | 'fix'>
+
+const ADVICE = {
+  earlyCommit: {
+    cause:
+      'The input is committed before its work is done: the commit comes first, a send is not awaited, or auto-commit runs ahead.',
+    fix: 'Commit or acknowledge a record only after its effects are stored and the broker has acknowledged its output.',
+  },
+  skipped: {
+    cause:
+      'The record was not committed, but the service skipped it afterwards: it had marked it as done too early, or it seeks to the end.',
+    fix: 'Resume at the committed offset, and send the output again even if the effect of a record already exists.',
+  },
+  shutdown: {
+    cause: 'The service exits while committed records are unfinished, or commits unfinished records when it closes.',
+    fix: 'On SIGTERM, stop fetching, wait for the handlers, flush the producer, and only then commit and close.',
+  },
+  ignoredError: {
+    cause: 'The service ignores a failed request, or only logs it, and continues with the next record.',
+    fix: 'Check the result of every send. After a failure, retry, seek back to the committed offset, or exit.',
+  },
+  repeatedEffect: {
+    cause: 'A record is delivered again after a failure, and its effect is not idempotent.',
+    fix: "Store the record's ID under a unique constraint, atomically with the effect, or pass it as an idempotency key.",
+  },
+  repeatedOutput: {
+    cause: 'The output and the offsets of its input are not committed in one transaction.',
+    fix: "Send the offsets to the producer's transaction, and disable all other commits. Or check for at-least-once.",
+  },
+  retry: {
+    cause: 'A request that had succeeded was sent again, by a producer without idempotence or by the service itself.',
+    fix: 'Set enable.idempotence=true, and leave retries to the producer.',
+  },
+  zombie: {
+    cause: 'An instance that had lost its partitions could still write, because nothing fenced it.',
+    fix: "Write in transactions, and send the offsets with the consumer's group metadata, not only its group ID.",
+  },
+  staleState: {
+    cause: 'The service keeps state in memory across a rebalance, so it misses what another instance has done.',
+    fix: 'Drop the state of a partition when it is revoked or lost, and load it when the partition is assigned.',
+  },
+  wrongState: {
+    cause: 'The result depends on state that was lost with the process, or to which a record was applied twice.',
+    fix: 'Store the state atomically with the ID or offset of its last record, and give a repeated record the same result.',
+  },
+  reordered: {
+    cause: 'Records of one key are handled concurrently, or a retry was overtaken by later records.',
+    fix: 'Handle the records of a key one after the other, and set enable.idempotence=true.',
+  },
+  stuck: {
+    cause:
+      'An error has stopped the consumer but not the process, or a record that is delivered again fails every time.',
+    fix: 'Exit when the consumer or the producer fails for good, and accept records whose work is partly done. If the service is only slow, raise --timeout.',
+  },
+} satisfies Record<string, Advice>
+
+function advise(scenario: string, differences: readonly ServiceDifference[], events: readonly RecordedEvent[]): Advice {
+  const has = (kind: ServiceDifference['kind']): boolean => differences.some((difference) => difference.kind === kind)
+  if (has('unexpected')) return scenario === 'move-partition' ? ADVICE.staleState : ADVICE.wrongState
+  if (has('lost')) {
+    if (/^(lose|reject)-/.test(scenario)) return ADVICE.ignoredError
+    const start = events.findIndex(({ text }) => text === 'starts')
+    const hasCommitted = events
+      .slice(0, start)
+      .some(({ kind, problem }) => kind === 'commit' && !problem?.startsWith('held'))
+    if (!hasCommitted && scenario !== 'move-partition') return ADVICE.skipped
+    return scenario === 'sigterm' ? ADVICE.shutdown : ADVICE.earlyCommit
+  }
+  if (!has('doubled')) return ADVICE.reordered
+  if (differences.some(({ topic }) => topic === null)) return ADVICE.repeatedEffect
+  if (scenario === 'lose-output-response') return ADVICE.retry
+  return scenario === 'pause-until-replaced' ? ADVICE.zombie : ADVICE.repeatedOutput
+}
+
+export function explainFailure(
+  scenario: string,
+  { events, interruption }: Recording,
+  { differences, ignore }: { readonly differences: readonly ServiceDifference[]; readonly ignore: readonly string[] },
+): ServiceFinding {
+  const focus = differences.find(({ kind }) => kind === 'unexpected') ?? differences[0]
+  const normalize = normalizer(ignore)
+  const secondInput = events.filter(({ kind }) => kind === 'input')[1]
+  const recent = events.slice(events.findIndex((event) => event === secondInput || event.kind === 'fault'))
+  const isFocus = (result: RecordedEvent['results'][number]): boolean =>
+    result.topic === focus?.topic && normalize(result).text === focus.record
+  const shown = selectEvents(recent, ({ results }) => results.some(isFocus)).map((event) => ({
+    ...event,
+    results: event.results.toSorted((a, b) => Number(isFocus(b)) - Number(isFocus(a))),
+  }))
+  return {
+    summary: interruption?.message ?? countDifferences(differences),
+    // The input that a stalled service has not reached is not lost.
+    differences: differences.filter(({ kind }) => interruption === null || kind !== 'lost'),
+    events: describeEvents(shown, ignore),
+    ...(interruption === null ? advise(scenario, differences, recent) : ADVICE.stuck),
+  }
+}
+
+const SHOWN_EVENTS = 14
+
+/**
+ * Keeps the faults, the starts, the failed requests and those that carry the record. Between two faults or starts, it
+ * also keeps the first fetch, and the first and the last commit. After the last of them, only the first commit matters.
+ */
+function selectEvents(
+  events: readonly RecordedEvent[],
+  hasRecord: (event: RecordedEvent) => boolean,
+): readonly RecordedEvent[] {
+  const isBoundary = ({ kind, text }: RecordedEvent): boolean => kind === 'fault' || text === 'starts'
+  let last = 0
+  const sections = Map.groupBy(events, (event) => (isBoundary(event) ? ++last : last))
+  const selected = [...sections].flatMap(([at, section]) => {
+    const { read = [], commit = [], 'transaction-end': ends = [] } = Object.groupBy(section, ({ kind }) => kind)
+    const context = [
+      read[0],
+      commit[0],
+      ends[0],
+      section.find(({ problem }) => problem !== null),
+      at < last && commit.at(-1),
+    ]
+    return section.filter((event) => isBoundary(event) || context.includes(event) || hasRecord(event))
+  })
+  return selected.slice(0, SHOWN_EVENTS)
+}
+
+/** Adds the first record of each Produce request to its text. */
+export function describeEvents(events: readonly RecordedEvent[], ignore: readonly string[]): readonly ServiceEvent[] {
+  const normalize = normalizer(ignore)
+  return events.map(({ results: [first, ...rest], ...event }) => {
+    if (first === undefined) return event
+    return {
+      ...event,
+      text: `${event.text}: ${shorten(normalize(first).text, 80)}${rest.length === 0 ? '' : ` and ${rest.length} more`}`,
+    }
+  })
+}
+
+function countDifferences(differences: readonly ServiceDifference[]): string {
+  const groups = Map.groupBy(differences, ({ kind, topic }) => `${kind} ${topic === null ? 'effect' : 'record'}`)
+  return [...groups].map(([name, { length }]) => pluralize(length, name)).join(', ')
+}
+
+export function explainInstability(
+  differences: readonly ServiceDifference[],
+  suggestedIgnore: readonly string[],
+): ServiceFinding {
+  const flags = suggestedIgnore.map((rule) => `--ignore ${commandText(rule)}`).join(' ')
+  const others =
+    'Clear stored state with --reset. Give related records the same key, or use --partitions 1. Raise --settle for late results.'
+  return {
+    summary: 'the results differ from those of the first run',
+    differences,
+    events: [],
+    cause:
+      'The results have times or generated IDs, or depend on an earlier run, on timing, or on the order across partitions.',
+    fix:
+      flags === ''
+        ? `${others} Leave out generated IDs with --ignore.`
+        : `If these parts may differ, add ${flags}\n${' '.repeat(15)}Otherwise: ${others}`,
+  }
+}

@@ -1,0 +1,64 @@
+import { type ChildProcess, spawn } from 'node:child_process'
+
+export interface ProcessOptions {
+  readonly cwd: string | undefined
+  readonly env: NodeJS.ProcessEnv
+  readonly onOutput: (text: string, stream: 'stdout' | 'stderr') => void
+}
+
+/**
+ * A command with all its descendants, such as `npm start` with its shell and its Node. A watchdog kills them when its
+ * pipe from this process closes, so that none is left behind even if this process is killed.
+ */
+export class ProcessGroup {
+  private readonly child: ChildProcess
+  private watchdog: ChildProcess | null = null
+  private status: string | null = null
+
+  constructor(command: string | readonly string[], { cwd, env, onOutput }: ProcessOptions) {
+    const [program = '', ...args] = typeof command === 'string' ? ['/bin/sh', '-c', command] : command
+    const child = spawn(program, args, { cwd, env, detached: true, stdio: ['ignore', 'pipe', 'pipe'] })
+    this.child = child
+    child.on('error', (error) => (this.status = `could not be started (${error.message})`))
+    if (child.pid === undefined) return
+    this.watchdog = spawn('/bin/sh', ['-c', `read line; kill -s KILL -- -${child.pid}`], {
+      detached: true,
+      stdio: ['pipe', 'ignore', 'ignore'],
+    })
+    this.watchdog.on('error', () => this.kill())
+    for (const stream of ['stdout', 'stderr'] as const)
+      child[stream].setEncoding('utf8').on('data', (text: string) => onOutput(text, stream))
+    // A wrapper may exit long before the service. The pipes close when the last process that shares them has exited.
+    child.on('close', (code, signal) => {
+      this.status = signal === null ? `exited with code ${code}` : `was ended by ${signal}`
+      this.kill()
+    })
+  }
+
+  /** How the command ended, such as `exited with code 1`, or null while it runs. */
+  get ending(): string | null {
+    return this.status
+  }
+
+  get hasSucceeded(): boolean {
+    return this.child.exitCode === 0
+  }
+
+  signal(signal: NodeJS.Signals): void {
+    // After the kill, another process may get the ID.
+    if (this.watchdog === null) return
+    try {
+      process.kill(-(this.child.pid as number), signal)
+    } catch {
+      // All processes of the group have exited.
+    }
+  }
+
+  kill(): void {
+    this.signal('SIGKILL')
+    this.watchdog?.kill('SIGKILL')
+    this.watchdog = null
+    this.child.stdout?.destroy()
+    this.child.stderr?.destroy()
+  }
+}

@@ -1,0 +1,110 @@
+import { pluralize, terminalText } from '@millrace/base'
+
+/** A request of the service, or something that happened to it. */
+export interface ServiceEvent {
+  /** Milliseconds since the start of the run. */
+  readonly atMs: number
+  /** The instance, 1 or 2. It is null for input, and for requests if both instances share a `port`. */
+  readonly instance: number | null
+  readonly kind: 'input' | 'read' | 'output' | 'commit' | 'transaction-end' | 'group' | 'process' | 'fault'
+  readonly text: string
+  /** Why a request did not simply succeed: an error code or a fault. Otherwise it is null. */
+  readonly problem: string | null
+}
+
+/** A result that differs from the run without faults. */
+export interface ServiceDifference {
+  readonly kind: 'lost' | 'doubled' | 'unexpected' | 'reordered'
+  /** The output topic, or null for an effect. */
+  readonly topic: string | null
+  /** The record or the effect, without its ignored parts. */
+  readonly record: string
+  /** How often it occurs without faults. */
+  readonly expected: number
+  /** How often it occurs in this run. */
+  readonly actual: number
+}
+
+/** What went wrong in a run. */
+export interface ServiceFinding {
+  readonly summary: string
+  readonly differences: readonly ServiceDifference[]
+  /** The few events that led to the first difference. */
+  readonly events: readonly ServiceEvent[]
+  /** The usual cause of such a finding. */
+  readonly cause: string
+  readonly fix: string
+}
+
+/** One run of the service, on a new cluster. */
+export interface ServiceRunResult {
+  /** The scenario, or `no-faults-1` and so on. */
+  readonly name: string
+  /** The fault, as a sentence. */
+  readonly description: string
+  readonly outcome: 'passed' | 'failed' | 'not exercised'
+  /** Why the scenario was not exercised, or what was unusual about a run that passed. */
+  readonly reason: string | null
+  readonly finding: ServiceFinding | null
+  readonly durationMs: number
+  readonly events: readonly ServiceEvent[]
+  /** The end of what the service printed. */
+  readonly log: string
+}
+
+/** The result of `checkService`. */
+export interface ServiceReport {
+  /**
+   * `unstable` means that the results differ even without faults. `inconclusive` means that no scenario was exercised,
+   * or that one was not although the options named it.
+   */
+  readonly verdict: 'passed' | 'failed' | 'unstable' | 'inconclusive'
+  /** The verdict, as a sentence. */
+  readonly summary: string
+  readonly guarantee: 'at-least-once' | 'exactly-once'
+  readonly runs: readonly ServiceRunResult[]
+  /** With the verdict `unstable`, the additions to `ignore` with which the runs would have agreed. */
+  readonly suggestedIgnore: readonly string[]
+  /** What was not checked. */
+  readonly notes: readonly string[]
+}
+
+const SHOWN_DIFFERENCES = 3
+const SHOWN_CHARACTERS = 200
+
+/** Formats a report for a terminal or a failed assertion. `repeat` returns the command that repeats a scenario. */
+export function formatServiceReport(report: ServiceReport, repeat?: (scenario: string) => string): string {
+  const findings = report.runs.flatMap(({ name, description, finding }) => {
+    if (finding === null) return []
+    const command = repeat?.(name) ?? `checkService with scenarios: ['${name}']`
+    const last = report.verdict === 'unstable' ? [] : [`Repeat       ${command}`]
+    const body = [description, '', ...findingLines(finding), ...last]
+    return [`${name}: ${finding.summary}`, ...body.map((line) => `  ${line}`), '']
+  })
+  const width = Math.max(...report.runs.map(({ name }) => name.length))
+  const table = report.runs.map(
+    ({ name, outcome, reason }) => `${name.padEnd(width)}  ${outcome}${reason === null ? '' : `: ${reason}`}`,
+  )
+  const lines = [...findings, ...table, '', ...report.notes, report.summary]
+  return lines.map((line) => `${terminalText(line, '\n\t').trimEnd()}\n`).join('')
+}
+
+function findingLines({ differences, events, cause, fix }: ServiceFinding): readonly string[] {
+  const records = [...Map.groupBy(differences, ({ kind }) => kind)].flatMap(([kind, all]) => [
+    ...all.slice(0, SHOWN_DIFFERENCES).map(({ topic, record, expected, actual }) => {
+      const counts =
+        expected * actual === 0 || kind === 'reordered' ? '' : ` (${pluralize(actual, 'time')} instead of ${expected})`
+      return `${kind.padEnd(13)}${topic ?? 'effect'}: ${shorten(record)}${counts}`
+    }),
+    ...(all.length > SHOWN_DIFFERENCES ? [`${' '.repeat(13)}and ${all.length - SHOWN_DIFFERENCES} more`] : []),
+  ])
+  const trace = events.map(({ atMs, instance, text, problem }) => {
+    const who = instance === null ? '' : `instance ${instance}`
+    return `${`${(atMs / 1_000).toFixed(3)} s`.padEnd(13)}${who.padEnd(12)}${text}${problem === null ? '' : `  <- ${problem}`}`
+  })
+  return [...records, '', ...trace, ...(trace.length > 0 ? [''] : []), `Usual cause  ${cause}`, `Fix          ${fix}`]
+}
+
+export function shorten(text: string, characters = SHOWN_CHARACTERS): string {
+  return text.length > characters ? `${text.slice(0, characters)}…` : text
+}

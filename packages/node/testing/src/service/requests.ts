@@ -1,0 +1,173 @@
+// Reads from a request or a response what it means for the work of a service.
+import { ErrorCode, errorName, type Uuid } from '@millrace/base'
+import type {
+  EndTxnRequest,
+  FetchRequest,
+  FetchResponse,
+  OffsetCommitRequest,
+  ProduceRequest,
+  ShareFetchRequest,
+  ShareFetchResponse,
+} from '@millrace/protocol'
+import {
+  baseOffset,
+  type BatchRecord,
+  codec,
+  inflateStored,
+  isControl,
+  lastOffset,
+  readRecords,
+  recordsSection,
+  splitBatches,
+} from '@millrace/records'
+import type { ServiceEvent } from './report.ts'
+
+export type RawRecord = Pick<BatchRecord, 'key' | 'value' | 'headers'> & { readonly topic: string }
+
+export interface RequestSummary extends Pick<ServiceEvent, 'kind' | 'text'> {
+  /** The records of a Produce request. */
+  readonly records?: readonly RawRecord[]
+  /** The offsets of an OffsetCommit request, as `orders-0 at 7`. */
+  readonly offsets?: readonly string[]
+}
+
+/** Newer versions of the APIs have a topic's ID instead of its name. */
+export type TopicName = (topic: { readonly name?: string; readonly topic?: string; readonly topicId: Uuid }) => string
+
+/** The APIs that carry output, a commit or the end of a transaction. */
+export const WORK_APIS = ['Produce', 'OffsetCommit', 'TxnOffsetCommit', 'EndTxn', 'ShareAcknowledge', 'ShareFetch']
+
+const MAX_BATCH_BYTES = 100 * 1024 * 1024
+/** The acknowledgement types that finish a record: accept and reject. */
+const FINISHING = new Set([1, 3])
+
+/** Returns null for a request that does not belong in a trace. */
+export function summarize(api: string, request: unknown, nameOf: TopicName): RequestSummary | null {
+  switch (api) {
+    case 'Produce': {
+      const { topicData, acks } = request as ProduceRequest
+      const records = topicData.flatMap((topic) =>
+        topic.partitionData.flatMap((data) => producedRecords(nameOf(topic), data.records)),
+      )
+      return {
+        kind: 'output',
+        text: `Produce ${topicData.map(nameOf).join(', ')}${acks === 0 ? ' (acks=0)' : ''}`,
+        records,
+      }
+    }
+    case 'OffsetCommit':
+    case 'TxnOffsetCommit': {
+      const offsets = (request as OffsetCommitRequest).topics.flatMap((topic) =>
+        topic.partitions
+          .filter(({ committedOffset }) => committedOffset > 0)
+          .map(({ partitionIndex, committedOffset }) => `${nameOf(topic)}-${partitionIndex} at ${committedOffset}`),
+      )
+      return { kind: 'commit', text: `${api} ${offsets.join(', ')}`, ...(api === 'OffsetCommit' && { offsets }) }
+    }
+    case 'ShareFetch':
+    case 'ShareAcknowledge': {
+      const ranges = (request as ShareFetchRequest).topics.flatMap((topic) =>
+        topic.partitions.flatMap(({ partitionIndex, acknowledgementBatches }) =>
+          acknowledgementBatches
+            .filter(({ acknowledgeTypes }) => acknowledgeTypes.some((type) => FINISHING.has(type)))
+            .map((batch) => rangeText(`${nameOf(topic)}-${partitionIndex}`, batch)),
+        ),
+      )
+      return ranges.length === 0 ? null : { kind: 'commit', text: `${api} acknowledges ${ranges.join(', ')}` }
+    }
+    case 'EndTxn':
+      return (request as EndTxnRequest).committed
+        ? { kind: 'transaction-end', text: 'EndTxn commit' }
+        : { kind: 'group', text: 'EndTxn abort' }
+    case 'SyncGroup':
+    case 'LeaveGroup':
+      return { kind: 'group', text: api }
+    case 'ConsumerGroupHeartbeat':
+    case 'ShareGroupHeartbeat': {
+      const { memberEpoch } = request as { readonly memberEpoch: number }
+      return memberEpoch > 0 ? null : { kind: 'group', text: `${api} ${memberEpoch === 0 ? 'joins' : 'leaves'}` }
+    }
+    default:
+      return null
+  }
+}
+
+function producedRecords(topic: string, bytes: Uint8Array | null): readonly RawRecord[] {
+  try {
+    return splitBatches(new Uint8Array(bytes ?? []))
+      .flatMap((batch) =>
+        readRecords(batch, 0, inflateStored(codec(batch, 0) ?? 'none', recordsSection(batch, 0), MAX_BATCH_BYTES)),
+      )
+      .map((record) => ({ ...record, topic }))
+  } catch {
+    // The node rejects an invalid batch, and the trace shows its error.
+    return []
+  }
+}
+
+/** Returns the partitions of a Fetch or ShareFetch request, each with the offset from which it reads. */
+export function fetchPositions(
+  { topics }: FetchRequest | ShareFetchRequest,
+  nameOf: TopicName,
+): readonly (readonly [string, number])[] {
+  return topics.flatMap((topic) =>
+    topic.partitions.map((data): readonly [string, number] =>
+      'partition' in data
+        ? [`${nameOf(topic)}-${data.partition}`, data.fetchOffset]
+        : [`${nameOf(topic)}-${data.partitionIndex}`, 0],
+    ),
+  )
+}
+
+/** Describes the records that a Fetch or ShareFetch response delivers. A batch may begin before the fetch position. */
+export function deliveredRanges(
+  { responses }: FetchResponse | ShareFetchResponse,
+  positions: ReadonlyMap<string, number>,
+  nameOf: TopicName,
+): readonly string[] {
+  return responses.flatMap((topic) =>
+    topic.partitions.flatMap((data) => {
+      const name = `${nameOf(topic)}-${data.partitionIndex}`
+      if ('acquiredRecords' in data) return data.acquiredRecords.map((range) => rangeText(name, range))
+      const batches = splitBatches(data.records ?? new Uint8Array()).filter((batch) => !isControl(batch, 0))
+      const [first, last] = [batches[0], batches.at(-1)]
+      if (first === undefined || last === undefined) return []
+      const firstOffset = Math.max(baseOffset(first, 0), positions.get(name) ?? 0)
+      return [rangeText(name, { firstOffset, lastOffset: lastOffset(last, 0) })]
+    }),
+  )
+}
+
+function rangeText(partition: string, range: { readonly firstOffset: number; readonly lastOffset: number }): string {
+  const { firstOffset: first, lastOffset: last } = range
+  return `${partition} ${first === last ? `offset ${first}` : `offsets ${first}-${last}`}`
+}
+
+/** Returns the name of the first error at any depth of a response. */
+export function firstError(response: unknown): string | null {
+  if (typeof response !== 'object' || response === null || ArrayBuffer.isView(response)) return null
+  for (const [name, value] of Object.entries(response)) {
+    const error = /errorCode$/i.test(name) && value !== ErrorCode.NONE ? errorName(value as number) : firstError(value)
+    if (error !== null) return error
+  }
+  return null
+}
+
+/** Returns the fields of a response that rejects every partition of a Produce request with a non-retriable error. */
+export function produceRejection({ topicData }: ProduceRequest): object {
+  const rejected = {
+    errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+    errorMessage: 'The scenario reject-output has rejected this request.',
+    baseOffset: -1,
+    logAppendTimeMs: -1,
+    logStartOffset: -1,
+    recordErrors: [],
+    currentLeader: { leaderId: -1, leaderEpoch: -1 },
+  }
+  const responses = topicData.map(({ name, topicId, partitionData }) => ({
+    name,
+    topicId,
+    partitionResponses: partitionData.map(({ index }) => ({ index, ...rejected })),
+  }))
+  return { responses }
+}

@@ -1,0 +1,169 @@
+// One run of a service: a new cluster, the start, a script, the rest of the input, the shutdown, and the results.
+import { isDeepStrictEqual } from 'node:util'
+import { MillraceError } from '@millrace/base'
+import { startCluster } from '../in-process-cluster.ts'
+import { isFree, reservePorts } from '../ports.ts'
+import { steadyNow } from '../test-clock.ts'
+import type { TestCluster, TestClusterOptions } from '../test-cluster.ts'
+import { Commands, waitFor } from './commands.ts'
+import { Deployment, type DeploymentDeps, Stall } from './deployment.ts'
+import { Feed } from './feed.ts'
+import type { CheckSettings } from './options.ts'
+import type { ServiceEvent } from './report.ts'
+import type { Result } from './results.ts'
+import { type InputRecord, ServiceTopics } from './topics.ts'
+import { Traffic } from './traffic.ts'
+
+/** What a script works with. */
+export interface RunContext extends DeploymentDeps {
+  readonly deployment: Deployment
+  readonly feed: Feed
+  readonly topics: ServiceTopics
+}
+
+/** A script could not inject its fault. The message says why. */
+export class NotExercised extends Error {}
+
+export interface RunPlan {
+  /** The timestamp of the input records, which is the same in all runs. */
+  readonly timestamp: number
+  /** The part without faults. If the service stalls in it, the run rejects. */
+  readonly warmUp: (context: RunContext) => Promise<void>
+  readonly fault?: (context: RunContext) => Promise<void>
+  /** Whether no result is missing. Without it, the run waits until the results no longer change. */
+  readonly isComplete?: (results: readonly Result[]) => boolean
+}
+
+export interface RecordedEvent extends ServiceEvent {
+  /** The records of a Produce request. */
+  readonly results: readonly Result[]
+}
+
+export interface Recording {
+  readonly input: readonly InputRecord[]
+  readonly results: readonly Result[]
+  /** The effects that existed before the service started. */
+  readonly initialEffects: readonly Result[]
+  /** Why the run ended early, if it did. */
+  readonly interruption: Stall | NotExercised | null
+  readonly events: readonly RecordedEvent[]
+  readonly durationMs: number
+  readonly log: string
+}
+
+/** Groups start and rebalance quickly, and the jumps of the clock neither delete records nor close connections. */
+const PROPERTIES = {
+  'offsets.topic.num.partitions': '1',
+  'transaction.state.log.num.partitions': '1',
+  'share.coordinator.state.topic.num.partitions': '1',
+  'group.consumer.assignment.interval.ms': '0',
+  'group.consumer.heartbeat.interval.ms': '250',
+  'group.consumer.min.heartbeat.interval.ms': '250',
+  'group.share.heartbeat.interval.ms': '250',
+  'group.share.min.heartbeat.interval.ms': '250',
+  'connections.max.idle.ms': '-1',
+  'log.retention.ms': '-1',
+}
+
+export async function runService(settings: CheckSettings, plan: RunPlan): Promise<Recording> {
+  const { port } = settings
+  if (port !== undefined && !(await isFree(port)))
+    throw new MillraceError('PORT_TAKEN', `Port ${port} is in use.`, {
+      fix: 'Stop the program that listens on it, or use another --port.',
+    })
+  const reserved = await reservePorts(port === undefined ? 2 : 0)
+  let cluster: TestCluster | undefined
+  let commands: Commands | undefined
+  try {
+    const traffic = new Traffic(
+      port === undefined ? reserved.ports : [port],
+      ({ name, topic, topicId }) =>
+        name || topic || (cluster?.node(1).controller?.image.topics.get(topicId)?.name ?? topicId),
+    )
+    cluster = await startCluster(clusterOptions(settings), traffic)
+    commands = new Commands(settings, { broker: cluster.bootstrap.join(), registry: cluster.registry })
+    return await record({ settings, cluster, traffic, commands }, plan)
+  } finally {
+    await Promise.allSettled([commands?.close(), cluster?.close()])
+    reserved.release()
+  }
+}
+
+function clusterOptions({ apply, registry, partitions }: CheckSettings): TestClusterOptions {
+  return {
+    secured: false,
+    timeoutMs: 60_000,
+    properties: { ...PROPERTIES, 'num.partitions': String(partitions) },
+    ...(apply !== undefined && { apply }),
+    ...(registry !== undefined && { registry }),
+  }
+}
+
+async function record(deps: DeploymentDeps, plan: RunPlan): Promise<Recording> {
+  const { settings, cluster, traffic, commands } = deps
+  const topics = new ServiceTopics(cluster, settings)
+  const input = await topics.prepare(plan.timestamp)
+  const feed = new Feed({ settings, cluster, traffic, topics }, input)
+  const deployment = new Deployment(deps)
+  const context = { settings, cluster, traffic, commands, topics, feed, deployment }
+  // This creates the offsets topic. Clients back off for up to a second if they find no coordinator.
+  await cluster.client.admin.groups.offsets('millrace-service-check')
+  await commands.reset()
+  // The service may have to create its table or file first.
+  const initialEffects = plan.fault === undefined ? await commands.effects().catch(() => []) : []
+  deployment.start(1)
+  await deployment.until(feed.pendingFetches)
+  await plan.warmUp(context)
+  const interruption = await finish(context, plan)
+  let results: readonly Result[] = []
+  if (!(interruption instanceof NotExercised)) {
+    await deployment.end(1, 'SIGTERM', 'process')()
+    results = [...(await topics.read()), ...(await commands.effects())]
+  }
+  const events: RecordedEvent[] = []
+  for (const { atMs, instance, kind, text, problem, records = [] } of traffic.events.slice())
+    events.push({
+      atMs,
+      instance,
+      kind,
+      text,
+      problem,
+      results: await Promise.all(records.map((raw) => topics.decode(raw))),
+    })
+  return { input, results, initialEffects, interruption, events, durationMs: traffic.elapsedMs, log: commands.log }
+}
+
+async function finish(context: RunContext, { fault, isComplete }: RunPlan): Promise<Recording['interruption']> {
+  const { feed } = context
+  try {
+    await fault?.(context)
+    while (feed.hasMore) await feed.writeNext()
+    await settle(context, isComplete)
+    return null
+  } catch (error) {
+    if (fault !== undefined && (error instanceof Stall || error instanceof NotExercised)) return error
+    throw error
+  }
+}
+
+/**
+ * Waits until the input is committed. Most services have then written their results. Only for those that commit first
+ * does time decide: a missing result counts as lost once nothing has changed in two periods of `settleMs`.
+ */
+async function settle(context: RunContext, isComplete: RunPlan['isComplete']): Promise<void> {
+  const { settings, topics, commands, deployment, feed } = context
+  const quietPeriods = isComplete === undefined ? 1 : 2
+  const deadlineMs = steadyNow() + settings.timeoutMs + quietPeriods * settings.settleMs
+  let previous: readonly string[] | null = null
+  for (let quiet = 0; ;) {
+    await deployment.until(feed.pendingFetches)
+    await deployment.until(feed.pendingCommits)
+    // A database may be locked while the service runs. The read after the shutdown reports any error.
+    const results = [...(await topics.read()), ...(await commands.effects().catch(() => []))]
+    const current = results.map((result) => JSON.stringify(result)).sort()
+    quiet = isDeepStrictEqual(current, previous) ? quiet + 1 : 0
+    if (isComplete?.(results) === true || quiet === quietPeriods || steadyNow() > deadlineMs) return
+    previous = current
+    await waitFor(() => false, settings.settleMs, settings.signal)
+  }
+}

@@ -1,0 +1,196 @@
+// Each instance of the service has a listener of its own, so the port says who sent a request. A request passes the
+// holds first, and then the gateway, which therefore sees exactly what the broker gets.
+import type { ByteStreams, Logger } from '@millrace/base'
+import type { FetchRequest, FetchResponse, ProduceRequest } from '@millrace/protocol'
+import type { ExtraListeners } from '../cluster-node.ts'
+import { type Hold, RequestHolds } from '../faults/holds.ts'
+import { type Interception, type Interceptor, withGateway } from '../imitation/gateway.ts'
+import { steadyNow } from '../test-clock.ts'
+import type { ServiceEvent } from './report.ts'
+import {
+  deliveredRanges,
+  fetchPositions,
+  firstError,
+  produceRejection,
+  type RequestSummary,
+  summarize,
+  type TopicName,
+  WORK_APIS,
+} from './requests.ts'
+
+/** Decides whether a request triggers a fault. */
+export type Trigger = (
+  request: Pick<RequestSummary, 'kind' | 'text'> & { readonly records?: readonly { readonly topic: string | null }[] },
+) => boolean
+
+export interface TracedEvent extends ServiceEvent, RequestSummary {
+  problem: string | null
+}
+
+/** A fault that waits for the next request that matches. */
+interface Strike {
+  readonly trigger: Trigger
+  readonly effect: 'lose-response' | 'reject'
+  /** Called before the service can see the effect. */
+  readonly onStruck: () => void
+}
+
+/** Some clients join or leave a group only when their fetch has returned, which takes 5 s with KafkaJS. */
+const MAX_FETCH_WAIT_MS = 250
+const MAX_EVENTS = 100_000
+
+/** Traces the requests of a service, and injects faults into them. */
+export class Traffic implements ExtraListeners {
+  readonly ports: readonly number[]
+  readonly events: TracedEvent[] = []
+  readonly groups = new Set<string>()
+  /** The longest timeouts of the service's clients. 45 s is the broker's session timeout for the newer protocols. */
+  readonly timeouts = { sessionMs: 45_000, transactionMs: 0 }
+  private readonly fetched = new Set<string>()
+  private readonly holds: readonly RequestHolds[]
+  private readonly committed = new Set<string>()
+  private readonly nameOf: TopicName
+  private readonly startMs = steadyNow()
+  private strike: Strike | null = null
+
+  constructor(ports: readonly number[], nameOf: TopicName) {
+    this.ports = ports
+    this.nameOf = nameOf
+    this.holds = ports.map(() => new RequestHolds())
+  }
+
+  get elapsedMs(): number {
+    return Math.round(steadyNow() - this.startMs)
+  }
+
+  get openConnections(): number {
+    return this.holds.reduce((sum, { openConnections }) => sum + openConnections, 0)
+  }
+
+  /** Whether the service has a position in a partition, so that it gets new records even if it starts at `latest`. */
+  hasFetched(partition: string): boolean {
+    return this.fetched.has(partition)
+  }
+
+  forgetFetches(): void {
+    this.fetched.clear()
+  }
+
+  note(instance: number | null, summary: RequestSummary, problem: string | null = null): TracedEvent {
+    const event = { ...summary, atMs: this.elapsedMs, instance, problem }
+    if (this.events.length < MAX_EVENTS) this.events.push(event)
+    return event
+  }
+
+  /** Holds the matching requests of the first instance. */
+  hold(trigger: Trigger): Hold {
+    const instance = this.instanceAt(0)
+    return (this.holds[0] as RequestHolds).add(WORK_APIS, ({ api }, request) => {
+      const summary = this.summarize(instance, api.name, request)
+      if (summary === null || !trigger(summary)) return false
+      this.note(instance, summary, 'held before the broker')
+      return true
+    })
+  }
+
+  strikeOnce(strike: Strike): void {
+    this.strike = strike
+  }
+
+  intercept(inner: ByteStreams, log: Logger): ByteStreams {
+    const streamsAt = (index: number): ByteStreams => {
+      const newInterceptor = (): Interceptor => this.newInterceptor(this.instanceAt(index))
+      const held = this.holds[index]?.over(inner)
+      return held === undefined ? inner : withGateway(held, { profile: null, newInterceptor }, log)
+    }
+    return {
+      connect: (to, handler) => inner.connect(to, handler),
+      listen: (at, accept, done) => streamsAt(this.ports.indexOf(at.port)).listen(at, accept, done),
+    }
+  }
+
+  private instanceAt(index: number): number | null {
+    return this.ports.length === 1 ? null : index + 1
+  }
+
+  private newInterceptor(instance: number | null): Interceptor {
+    // A fetch session names only the partitions whose position has changed.
+    const positions = new Map<string, number>()
+    return ({ name: api }, request) => {
+      this.learn(request as object)
+      const work = this.onWork(instance, api, request)
+      if (api !== 'Fetch' && api !== 'ShareFetch') return work
+      const fetch = request as FetchRequest
+      for (const [partition, offset] of fetchPositions(fetch, this.nameOf)) positions.set(partition, offset)
+      // A share group gets its start offset only while the broker handles the request.
+      const markFetched = (): void => positions.forEach((_, partition) => this.fetched.add(partition))
+      if (api === 'Fetch') markFetched()
+      return {
+        request: { ...fetch, maxWaitMs: Math.min(fetch.maxWaitMs, MAX_FETCH_WAIT_MS) },
+        onResponse: (response) => {
+          if (work.onResponse?.(response) === 'close') return 'close'
+          if (api === 'ShareFetch' && firstError(response) === null) markFetched()
+          const ranges = deliveredRanges(response as FetchResponse, positions, this.nameOf)
+          if (ranges.length > 0) this.note(instance, { kind: 'read', text: `${api} returns ${ranges.join(', ')}` })
+          return 'pass'
+        },
+      }
+    }
+  }
+
+  private onWork(instance: number | null, api: string, request: unknown): Interception {
+    const summary = this.summarize(instance, api, request)
+    if (summary === null) return {}
+    const event = this.note(instance, summary)
+    const strike = this.strike?.trigger(summary) === true ? this.strike : null
+    if (strike?.effect === 'reject') {
+      this.fire(strike, event, 'rejected with TOPIC_AUTHORIZATION_FAILED')
+      return {
+        request: { ...(request as ProduceRequest), topicData: [] },
+        response: produceRejection(request as ProduceRequest),
+      }
+    }
+    return {
+      onResponse: (response) => {
+        event.problem = firstError(response)
+        if (event.problem !== null) return 'pass'
+        for (const key of offsetKeys(instance, request, summary)) this.committed.add(key)
+        if (strike === null || strike !== this.strike) return 'pass'
+        this.fire(strike, event, 'applied, but its response is lost')
+        return 'close'
+      },
+    }
+  }
+
+  private fire(strike: Strike, event: TracedEvent, problem: string): void {
+    this.strike = null
+    event.problem = problem
+    strike.onStruck()
+  }
+
+  /** An automatic commit that only repeats earlier offsets is no work, and must not trigger a fault. */
+  private summarize(instance: number | null, api: string, request: unknown): RequestSummary | null {
+    const summary = summarize(api, request, this.nameOf)
+    if (summary?.offsets === undefined) return summary
+    return offsetKeys(instance, request, summary).every((key) => this.committed.has(key)) ? null : summary
+  }
+
+  private learn(
+    request: Partial<{
+      groupId: string | null
+      sessionTimeoutMs: number
+      transactionalId: string | null
+      transactionTimeoutMs: number
+    }>,
+  ): void {
+    const { groupId, sessionTimeoutMs = 0, transactionalId, transactionTimeoutMs = 0 } = request
+    const { timeouts } = this
+    if (groupId) this.groups.add(groupId)
+    timeouts.sessionMs = Math.max(timeouts.sessionMs, sessionTimeoutMs)
+    if (transactionalId) timeouts.transactionMs = Math.max(timeouts.transactionMs, transactionTimeoutMs)
+  }
+}
+
+function offsetKeys(instance: number | null, request: unknown, { offsets = [] }: RequestSummary): readonly string[] {
+  return offsets.map((offset) => `${instance} ${offset} ${(request as { readonly groupId: string }).groupId}`)
+}
