@@ -34,7 +34,8 @@ import { addConnect, addConnector } from './command-line/connectors.ts'
 export async function runCommandLine(argv: readonly string[]): Promise<void> {
   const program = createProgram()
   // Schemas have versions, so that `schema show orders-value --version 2` does not ask for the one of this program.
-  if (argv[2] === 'schema') program.enablePositionalOptions()
+  // `chaos` would take the options that it shares with `chaos service`.
+  if (argv[2] === 'schema' || (argv[2] === 'chaos' && argv[3] === 'service')) program.enablePositionalOptions()
   try {
     await program.parseAsync(withPlainTopic(program, argv))
   } catch (error) {

@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander'
 import { parseSize } from '../byte-sizes.ts'
+import { addChaosService } from './chaos-service.ts'
 import { alias, collect, positive, unsigned, withCluster, withConfirmation } from './options.ts'
 
 export function addServer(program: Command): void {
@@ -233,7 +234,9 @@ export function addRestore(program: Command): void {
 }
 
 export function addChaos(program: Command): void {
-  alias(program.command('chaos'), '--bootstrap-server <host:port,...>', 'bootstrap')
+  const chaos = program.command('chaos')
+  addChaosService(chaos)
+  alias(chaos, '--bootstrap-server <host:port,...>', 'bootstrap')
     .description('run a cluster and clients under fault injection; exit code 1 if acknowledged data is lost')
     .option('-m, --minutes <number>', 'duration of fault injection, in minutes', positive, 10)
     .option('--seed <number>', 'random seed, to replay the faults of an earlier run (default: random)', unsigned)

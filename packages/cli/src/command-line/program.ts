@@ -41,7 +41,7 @@ export function expandPaths(command: Command): void {
 }
 
 /** A path that exists as it is written stays, because it may have the data of an earlier run. */
-function expandHome(path: unknown): unknown {
+export function expandHome(path: unknown): unknown {
   if (Array.isArray(path)) return path.map(expandHome)
   return typeof path === 'string' && /^~([\\/]|$)/.test(path) && !existsSync(path) ? homedir() + path.slice(1) : path
 }

@@ -4,6 +4,7 @@ export { createEnvironment, type EnvironmentOptions } from './nodes/environment.
 export { whyNoNamespaces } from './nodes/namespaces.ts'
 export { historyLines } from './page/history-lines.ts'
 export { renderPage } from './page/render-page.ts'
+export { renderServicePage } from './page/service-page.ts'
 export { ownCluster, type OwnClusterOptions } from './run/own-cluster.ts'
 export { type ReportFiles, writeReport } from './run/report-files.ts'
 export { type ChaosOptions, type ChaosProgress, runChaos } from './run/run.ts'

@@ -1,0 +1,118 @@
+// Reads the input files of `millrace chaos service`.
+import { errorMessage, isJsonObject, parseExactJson } from '@millrace/base'
+import type { TestRecord } from '@millrace/testing'
+import { expandHome } from './command-line/program.ts'
+import { UsageError } from './failure.ts'
+import { separatorBytes } from './key-separator.ts'
+import { note } from './output.ts'
+import { readText } from './text-encoding.ts'
+
+export interface InputOptions {
+  readonly inputFormat?: 'values' | 'records'
+  readonly keySeparator?: string
+  readonly keyField?: string
+}
+
+/** The fields that `millrace consume --json` prints. */
+const RECORD_FIELDS = new Set([
+  'topic',
+  'partition',
+  'offset',
+  'timestamp',
+  'key',
+  'value',
+  'headers',
+  'keySchemaId',
+  'valueSchemaId',
+])
+
+/** Reads the files of `TOPIC=FILE` arguments. Several files of a topic are joined. */
+export function readInputs(items: readonly string[], options: InputOptions): Record<string, readonly TestRecord[]> {
+  const topics = new Map<string, readonly TestRecord[]>()
+  for (const item of items) {
+    const [, topic, path] = /^([^=]+)=(.+)$/.exec(item) ?? []
+    if (topic === undefined || path === undefined)
+      throw new UsageError(`"${item}" is not TOPIC=FILE.`, 'Name both, as in orders=orders.jsonl.')
+    topics.set(topic, [...(topics.get(topic) ?? []), ...readFile(expandHome(path) as string, options)])
+  }
+  return Object.fromEntries(topics)
+}
+
+function readFile(path: string, options: InputOptions): readonly TestRecord[] {
+  const lines = readLines(path)
+  const filled = lines.filter((line) => line.trim() !== '')
+  if (filled.length === 0) throw new UsageError(`${path} has no records.`, 'Put one record on each line.')
+  const isDetected =
+    (options.inputFormat ?? options.keyField ?? options.keySeparator) === undefined && filled.every(looksLikeRecord)
+  if (isDetected)
+    note(`${path} is read as records with a key and a value. If its lines are the values, use --input-format values.`)
+  return lines.flatMap((line, at) => {
+    if (line.trim() === '') return []
+    try {
+      return [isDetected || options.inputFormat === 'records' ? parseRecord(line) : parseValue(line, options)]
+    } catch (error) {
+      throw new UsageError(
+        `${path}, line ${at + 1}: ${errorMessage(error)}.`,
+        'Correct the line, or the options that describe the input.',
+      )
+    }
+  })
+}
+
+/** A file that is one JSON array has a record for each element. */
+function readLines(path: string): readonly string[] {
+  try {
+    const text = readText(path)
+    const whole = parseExactJson(text)
+    return whole === undefined ? text.split(/\r\n?|\n/) : [whole].flat().map((element) => JSON.stringify(element))
+  } catch (error) {
+    throw new UsageError(`${path} cannot be read: ${errorMessage(error)}`, 'Name a file with one record on each line.')
+  }
+}
+
+function looksLikeRecord(line: string): boolean {
+  const json = parseExactJson(line)
+  return (
+    isJsonObject(json) &&
+    'value' in json &&
+    ('key' in json || 'headers' in json) &&
+    Object.keys(json).every((name) => RECORD_FIELDS.has(name))
+  )
+}
+
+function parseValue(line: string, { keySeparator, keyField }: InputOptions): TestRecord {
+  if (keyField !== undefined) {
+    const key = keyField
+      .split('.')
+      .reduce((value, name) => (isJsonObject(value) ? value[name] : undefined), parseExactJson(line))
+    if (key === undefined) throw new Error(`it is not JSON with the field ${keyField}`)
+    return { key: toData(key), value: line }
+  }
+  if (keySeparator === undefined) return { value: line }
+  const separator = separatorBytes(keySeparator).toString()
+  const at = separator === '' ? -1 : line.indexOf(separator)
+  if (at < 0) throw new Error(`it does not have the key separator "${keySeparator}"`)
+  return { key: line.slice(0, at), value: line.slice(at + separator.length) }
+}
+
+/** The partition of a record is dropped, because the topic that it came from may have had more partitions. */
+function parseRecord(line: string): TestRecord {
+  const json = parseExactJson(line)
+  if (!isJsonObject(json) || !('value' in json)) throw new Error('it is not a JSON object with the field "value"')
+  const given = json['headers'] ?? []
+  const list = isJsonObject(given) ? Object.entries(given).map(([key, value]) => ({ key, value })) : given
+  const headers = [list].flat().map((header: unknown) => {
+    if (!isJsonObject(header) || typeof header['key'] !== 'string')
+      throw new Error('"headers" is neither an object nor a list of keys and values')
+    const value = toData(header['value'])
+    return { key: header['key'], value: typeof value === 'string' ? Buffer.from(value) : value }
+  })
+  const { key, value, timestamp } = json
+  return { key: toData(key), value: toData(value), headers, ...(typeof timestamp === 'number' && { timestamp }) }
+}
+
+function toData(json: unknown = null): string | Uint8Array | null {
+  if (json === null || typeof json === 'string') return json
+  const base64 = isJsonObject(json) && Object.keys(json).length === 1 ? json['base64'] : null
+  return typeof base64 === 'string' ? Buffer.from(base64, 'base64') : JSON.stringify(json)
+}
