@@ -18,6 +18,7 @@ import { testPackedKafkajs } from './packed-kafkajs.ts'
 import { testOldNode } from './packed-old-node.ts'
 import { testPackedQuality } from './packed-quality.ts'
 import { testPackedReadmes } from './packed-readmes.ts'
+import { testPackedServiceCheck } from './packed-service-check.ts'
 import { testProjectKinds, TOOLS } from './project-kinds.ts'
 import { testPackedShop } from './shop/packed.ts'
 import { HAS_WINE, runOnWindows } from '../src/compat/windows/wine.ts'
@@ -333,6 +334,10 @@ describe.skipIf(NODE_22 === undefined)('The tarball of', () => {
 
 describe.skipIf(NODE_22 === undefined)('The example in the README', () => {
   testPackedReadmes(() => installation('tarballs'), INSTALL_TIMEOUT_MS)
+})
+
+describe.skipIf(NODE_22 === undefined)('The service check', () => {
+  testPackedServiceCheck(() => installation('tarballs'), INSTALL_TIMEOUT_MS)
 })
 
 describe.skipIf(NODE_22 === undefined)('The command on Node 20', () => {

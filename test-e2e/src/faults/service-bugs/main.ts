@@ -1,0 +1,109 @@
+// Checks that `millrace chaos service` finds eight typical bugs in services on four clients, and passes the correct ones.
+// Takes five minutes, and needs Python and Apache Kafka's jars.
+import { readdirSync } from 'node:fs'
+import { checkService, formatServiceReport } from '@millrace/testing'
+import { exitWith, program } from '../../harness/program.ts'
+import { CLIENTS, ORDERS } from './clients.ts'
+
+const USAGE = `npm run e2e -- service-bugs [--runs 1] [--only bugs|correct|CLIENT|NAME]... [--jobs 4] [--quick] [--verbose] [--json]
+
+A bug counts as found if the scenario that is meant for it fails. A correct service must pass, and every scenario that
+applies to it must be exercised. --quick runs only the scenario that is meant for a bug, and --verbose prints all reports.`
+
+interface Service {
+  readonly name: string
+  readonly client: keyof typeof CLIENTS
+  readonly mode?: string
+  /** The scenario that must find the bug. A correct service has none. */
+  readonly foundBy?: string
+}
+
+const SERVICES: readonly Service[] = [
+  { name: 'auto-commit-runs-ahead', client: 'python', mode: 'auto-commit', foundBy: 'kill-before-output' },
+  { name: 'correct-auto-commit', client: 'python', mode: 'auto-commit' },
+  { name: 'state-across-rebalance', client: 'python', foundBy: 'move-partition' },
+  { name: 'correct-python', client: 'python' },
+  { name: 'send-not-awaited', client: 'millrace', foundBy: 'kill-before-output' },
+  { name: 'correct-millrace', client: 'millrace' },
+  { name: 'effect-not-idempotent', client: 'millrace', mode: 'queue', foundBy: 'kill-before-commit' },
+  { name: 'correct-queue', client: 'millrace', mode: 'queue' },
+  { name: 'commit-before-work', client: 'kafkajs', foundBy: 'kill-after-commit' },
+  { name: 'marked-done-too-early', client: 'kafkajs', foundBy: 'kill-before-output' },
+  { name: 'correct-kafkajs', client: 'kafkajs' },
+  { name: 'offsets-outside-transaction', client: 'java', foundBy: 'kill-before-commit' },
+  { name: 'zombie-not-fenced', client: 'java', foundBy: 'pause-until-replaced' },
+  { name: 'correct-java', client: 'java' },
+]
+
+const { values, say, whole } = program(USAGE, {
+  runs: '1',
+  jobs: '4',
+  only: [],
+  quick: false,
+  verbose: false,
+  json: false,
+})
+
+/** A charge is a file. Two files whose names differ only after the dot are the same charge, made twice. */
+function charges(directory: string): readonly string[] {
+  return readdirSync(directory).map((name) => name.replace(/\..*/, ''))
+}
+
+async function isJudgedCorrectly(
+  { name, client, mode = '', foundBy }: Service,
+  command: readonly string[],
+): Promise<boolean> {
+  const report = await checkService({
+    command,
+    env: { MODE: mode, BUG: foundBy === undefined ? '' : name },
+    inputs: { orders: ORDERS },
+    outputs: ['invoices'],
+    ...(client === 'java' ? { guarantee: 'exactly-once' } : { effects: charges }),
+    ...(values.quick && foundBy !== undefined && { scenarios: [foundBy] }),
+  })
+  const applicable = report.runs.filter((run) => client === 'java' || run.name !== 'kill-before-transaction-end')
+  const failed = report.runs.filter(({ outcome }) => outcome === 'failed').map((run) => run.name)
+  const isCorrect =
+    foundBy === undefined ? applicable.every(({ outcome }) => outcome === 'passed') : failed.includes(foundBy)
+  say(`${name}: ${report.verdict} ${failed.join(', ')}`)
+  if (values.verbose || !isCorrect) say(formatServiceReport(report))
+  return isCorrect
+}
+
+async function main(): Promise<boolean> {
+  const runs = whole('runs', 1)
+  const chosen = SERVICES.filter(
+    ({ name, client, foundBy }) =>
+      values.only.length === 0 ||
+      values.only.some((word) => [name, client, foundBy === undefined ? 'correct' : 'bugs'].includes(word)),
+  )
+  if (chosen.length === 0) throw new Error(`--only: the services are ${SERVICES.map(({ name }) => name).join(', ')}`)
+  const commands = new Map<string, readonly string[]>()
+  for (const client of new Set(chosen.map((service) => service.client))) commands.set(client, await CLIENTS[client]())
+  const rows = chosen.map((service) => ({ ...service, runs, correct: 0, meanSeconds: 0 }))
+  const queue = Array.from({ length: runs }, () => rows)
+    .flat()
+    .values()
+  const work = async (): Promise<void> => {
+    for (const row of queue) {
+      const startMs = performance.now()
+      if (
+        await isJudgedCorrectly(row, commands.get(row.client) ?? []).catch((error: Error) =>
+          say(`${row.name}: ${error.message}`),
+        )
+      )
+        row.correct++
+      row.meanSeconds += (performance.now() - startMs) / 1_000 / runs
+    }
+  }
+  await Promise.all(Array.from({ length: whole('jobs', 1) }, work))
+  say('')
+  for (const { name, client, foundBy, correct, meanSeconds } of rows)
+    say(
+      `${name.padEnd(29)}${client.padEnd(10)}${foundBy === undefined ? 'passed' : 'found '} ${correct} of ${runs}, ${meanSeconds.toFixed(0)} s each`,
+    )
+  if (values.json) process.stdout.write(`${JSON.stringify(rows)}\n`)
+  return rows.every(({ correct }) => correct === runs)
+}
+
+await exitWith(main())
