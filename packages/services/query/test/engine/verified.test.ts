@@ -50,6 +50,7 @@ it.each([
   "select key, group_concat(value, ';' order by time), (select max(time) from t) from t group by key",
   "select e.key, count(*) from t join t u on t.time = u.time, json_each(t.value->'tags') e group by 1",
   'select key, count(*) over () range from t union all select null, count(*) from t order by key',
+  'select count(*) filter (where range > 0) from (select offset as range from t)',
   'select key, (select 1), (select value from t order by time desc limit 1) from t',
   'select distinct t.key, date(t.time) from t join t u using (key) order by date(t.time), 1',
   "select datetime('now', '-10 minutes'), cast(round(value->>'price' * 100) as integer) from t",

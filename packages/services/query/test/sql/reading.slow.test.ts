@@ -103,6 +103,34 @@ describe('what a query reads', () => {
     expect((await query('select value, count(*) from money')).rows).toEqual([['committed', 3]])
   })
 
+  it('spans versions of a schema, tombstones, transactions and added partitions', async () => {
+    const [topic, { client }] = ['stock', cluster]
+    const registry = schemaRegistry({ url: cluster.registry })
+    const item = (...fields: object[]) =>
+      registry.avro<object>({ schema: JSON.stringify({ type: 'record', name: 'Item', fields }) })
+    await client.admin.createTopic({ name: topic, partitions: 1 })
+    await using old = client.producer({ value: item({ name: 'n', type: 'int' }) })
+    await old.sendAll(['a', 'b', 'c'].map((key) => ({ topic, key, value: { n: 1 }, timestamp: Date.now() - 60_000 })))
+    await client.admin.createPartitions(topic, 2)
+    const tags = { name: 'tags', type: ['null', { type: 'array', items: 'string' }], default: null }
+    await using producer = client.producer({ transactionalId: topic, value: item({ name: 'n', type: 'double' }, tags) })
+    const changes = Object.entries({ a: { n: 2.25, tags: ['x', 'y'] }, b: null, d: { n: 4 } })
+    await producer.transaction((one) =>
+      one.sendAll(changes.map(([key, value]) => ({ topic, partition: 1, key, value }))),
+    )
+    const aborted = producer.transaction(async (one) => {
+      await one.sendAll([{ topic, partition: 1, key: 'c', value: null }])
+      throw new Error('cancelled')
+    })
+    await expect(aborted).rejects.toThrow('cancelled')
+    const sql = `
+      select key, round(value->>'n', 1), (select count(*) from json_each(value->'tags'))
+      from (select *, row_number() over (partition by key order by time desc) as age from stock)
+      where age = 1 and value is not null order by key`
+    const { rows } = await query(sql, { decode: new RecordDecoder({ registry }) })
+    expect(rows.map(String)).toEqual(['a,2.3,2', 'c,1,0', 'd,4,0'])
+  })
+
   it('can be Avro, JSON, text and a damaged record in one topic', async () => {
     const registry = schemaRegistry({ url: cluster.registry })
     const schema = { type: 'record', name: 'Order', fields: [{ name: 'id', type: 'long' }] } as const

@@ -98,7 +98,7 @@ class StatementRewriter implements StatementContext {
   }
 
   clauses(query = newQuery()): string {
-    if (!/^(?:select|with)$/.test(this.cursor.word()) && !this.cursor.isAtEnd && hasDistance(this.cursor, 1))
+    if (!/^(?:select|with|where)$/.test(this.cursor.word()) && !this.cursor.isAtEnd && hasDistance(this.cursor, 1))
       throw new RefusedExpression(
         'A range frame with a distance cannot take its order from a named window. Write "order by" before "range".',
       )
