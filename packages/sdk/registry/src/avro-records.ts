@@ -3,7 +3,7 @@ import { type AvroField, defaultBytes } from '@millrace/schema-model'
 import type * as Avsc from 'avsc'
 import { rememberFailure, createResolver, type ResolverOptions } from './avro-resolvers.ts'
 import { unknownFieldCheck } from './avro-unknown-fields.ts'
-import { isOpaque, withoutMap } from './maps.ts'
+import { hidesContent, withoutMap } from './maps.ts'
 
 export type Library = Omit<typeof Avsc, 'default'>
 type Type = Avsc.Type
@@ -115,8 +115,9 @@ export function recordMethods(record: Type, fields: readonly RecordField[]): obj
 function toRecord(value: unknown, fields: readonly RecordField[]): Fields | null {
   if (typeof value !== 'object' || value === null) return null
   const record = withoutMap(value) as Fields
-  const mayBeLost = Array.isArray(value) ? value.length > 0 : isOpaque(record)
-  return mayBeLost && !fields.some(({ name }) => name in record) ? null : record
+  if (fields.some(({ name }) => name in record)) return record
+  const isLost = Array.isArray(value) ? value.length > 0 : ArrayBuffer.isView(value) || hidesContent(record)
+  return isLost ? null : record
 }
 
 function checker(record: Type, fields: readonly RecordField[]): InnerType['_check'] {

@@ -209,11 +209,6 @@ function readLong(bytes: Buffer): number | bigint {
   return Number.isSafeInteger(number) ? number : long
 }
 
-/** `new Date(2026, 0, 31)` and database drivers give a day as its local midnight, which can be 30 January in UTC. */
-export function isDayBeforeInUtc(date: Date): boolean {
-  return date.getDate() !== date.getUTCDate() && new Date(date).setHours(0, 0, 0, 0) === date.getTime()
-}
-
 function dateTypes(avsc: Library): Record<string, LogicalClass> {
   /** A `Date`, stored as a number of units since the Unix epoch. */
   const dateType = (unitMs: number): LogicalClass =>
@@ -226,7 +221,6 @@ function dateTypes(avsc: Library): Record<string, LogicalClass> {
       }
       protected override _toValue(date: unknown): number | bigint | undefined {
         if (!(date instanceof Date) || Number.isNaN(date.getTime())) return undefined
-        if (unitMs === DAY_MS && isDayBeforeInUtc(date)) return undefined
         const ms = date.getTime()
         if (unitMs >= 1) return Math.floor(ms / unitMs)
         return Number.isSafeInteger(ms * 1000) ? ms * 1000 : BigInt(ms) * 1000n

@@ -1,4 +1,4 @@
-import { getOrInsert, nearestName } from '@millrace/base'
+import { hasFields } from './values/record-value.ts'
 
 interface Field {
   readonly name: string
@@ -9,28 +9,35 @@ const MAX_CACHED_NAMES = 1000
 
 /**
  * Returns a check for an object that omits fields of a record. A schema may select from a larger object, so the check
- * throws only if a default would replace content: for a misnamed field, and for an object without any of the fields.
+ * throws only if a default would replace content: for a field under another of its names, and for a wrapped record.
  */
 export function unknownFieldCheck(
   record: string,
   fields: readonly Field[],
 ): (value: Readonly<Record<string, unknown>>) => void {
   const names = new Set(fields.map(({ name }) => name))
-  const similar = new Map<string, readonly Field[]>()
+  const shortName = record.slice(record.lastIndexOf('.') + 1)
+  const meanings = new Map<string, Field | null>()
   return (value) => {
-    if (similar.size > MAX_CACHED_NAMES) similar.clear()
+    if (meanings.size > MAX_CACHED_NAMES) meanings.clear()
     for (const key of Object.keys(value)) {
-      if (names.has(key) || value[key] === undefined || value[key] === null) continue
-      const candidates = getOrInsert(similar, key, () => fields.filter((field) => isMisnamed(key, field)))
-      const meant = candidates.find(({ name }) => !(name in value))
-      if (meant !== undefined) throw new Error(`${key} is not a field of ${record}; did you mean ${meant.name}?`)
-      if (!fields.some(({ name }) => name in value))
+      if (names.has(key)) continue
+      if (!meanings.has(key)) meanings.set(key, fields.find((field) => isOtherName(key, field)) ?? null)
+      const meant = meanings.get(key)
+      if (meant && !(meant.name in value) && value[key] !== undefined && value[key] !== null)
+        throw new Error(`${key} is not a field of ${record}; did you mean ${meant.name}?`)
+      const isBranch = (key === record || key === shortName) && hasFields(value[key])
+      if (isBranch && !fields.some(({ name }) => name in value))
         throw new Error(`the object has ${key}, but none of the fields of ${record}`)
     }
   }
 }
 
-/** Numbered names, such as `line2` and `line3`, differ on purpose. */
-function isMisnamed(key: string, { name, aliases }: Field): boolean {
-  return aliases.includes(key) || nearestName(key, [name], /\d/.test(key + name) ? 0 : 1) !== null
+/** Names that are only similar, such as `userId` and `userIds`, `id` and `_id`, or `t` and `T`, can differ on purpose. */
+function isOtherName(key: string, { name, aliases }: Field): boolean {
+  return aliases.includes(key) || (key.length > 2 && snakeCase(key) === snakeCase(name))
+}
+
+function snakeCase(name: string): string {
+  return name.replaceAll(/(?<=[a-z])(?=[A-Z])/g, '_').toLowerCase()
 }

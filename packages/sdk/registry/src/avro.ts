@@ -2,7 +2,7 @@ import { argument, errorMessage } from '@millrace/base'
 import type { Type } from 'avsc'
 import { decodingWithoutLength, encodingWithoutLength, isBytes } from './avro-bytes.ts'
 import { createResolver } from './avro-resolvers.ts'
-import { type AvroTypes, avroTypes, isDayBeforeInUtc } from './avro-types.ts'
+import { type AvroTypes, avroTypes } from './avro-types.ts'
 import { SchemaError } from './errors.ts'
 import type { Decoder, Encoder, SchemaLanguage } from './schema-format.ts'
 import type { Schema } from './schemas.ts'
@@ -77,11 +77,9 @@ function encoder<T>(type: Type, id: number): Encoder<T> {
 function invalid(type: Type, value: unknown, error: unknown): SchemaError {
   const problems: string[] = []
   const errorHook = (path: readonly string[], part: unknown, expected: Type): void => {
-    const isLocalDay = part instanceof Date && isDayBeforeInUtc(part) && /\bdate\b/.test(describeType(expected))
-    const given = isLocalDay
-      ? 'a local midnight, which is the day before in UTC (use Date.UTC)'
-      : argument.describeValue(part)
-    problems.push(`${path.length === 0 ? 'the value' : path.join('.')} must be ${describeType(expected)}, not ${given}`)
+    problems.push(
+      `${path.length === 0 ? 'the value' : path.join('.')} must be ${describeType(expected)}, not ${argument.describeValue(part)}`,
+    )
   }
   type.isValid(value, { errorHook })
   return new SchemaError(

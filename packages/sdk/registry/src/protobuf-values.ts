@@ -58,12 +58,18 @@ function checkingOneofs(type: Type, plain: Mapping): Mapping {
       const message = plain.write(value) as Record<string, unknown>
       for (const { name, fields } of oneofs) {
         const given = fields.filter((field) => Object.hasOwn(message, field))
-        if (given.slice(0, -1).some((field) => message[field]))
+        if (given.slice(0, -1).some((field) => !isEmpty(message[field])))
           throw new SchemaMismatch(`has ${given.join(' and ')}, but the oneof ${name} holds only one`)
       }
       return message
     },
   }
+}
+
+/** Whether a converted value has only defaults. That includes the two halves of `0n`, and an empty message. */
+function isEmpty(value: unknown): boolean {
+  if (value instanceof Uint8Array || Array.isArray(value)) return value.length === 0
+  return hasFields(value) ? Object.values(value).every(isEmpty) : !value
 }
 
 /** Writes the nulls that are values, unless one would replace another field of its `oneof`. */

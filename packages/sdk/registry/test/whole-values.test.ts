@@ -68,10 +68,13 @@ describe.each([
 })
 
 test('two fields of a oneof are refused, because readers keep only one', async () => {
-  const format = protobuf('message M { oneof payment { string card = 1; string iban = 2; } }')
-  await expect(encode(format, { card: 'a', iban: 'b' })).rejects.toThrow('holds only one')
-  for (const card of [null, ''])
-    expect(await decode(format, await encode(format, { card, iban: 'b' }))).toMatchObject({ iban: 'b' })
+  const format = protobuf(
+    'message M { oneof by { string card = 1; int64 id = 2; bytes token = 3; M m = 4; string iban = 5; } }',
+  )
+  for (const other of [{ card: 'a' }, { id: 2n ** 32n }, { token: Buffer.of(0) }, { m: { id: 1 } }])
+    await expect(encode(format, { ...other, iban: 'b' })).rejects.toThrow('holds only one')
+  for (const empty of [{ card: null }, { card: '' }, { id: 0n }, { token: Buffer.of() }, { m: {} }])
+    expect(await decode(format, await encode(format, { ...empty, iban: 'b' }))).toMatchObject({ iban: 'b' })
 })
 
 test('a consumer that names the package of its message refuses that of another package', async () => {
@@ -89,22 +92,34 @@ test('Avro selects from a larger object, but writes no default in place of its c
     default: 0,
   }))
   const format = avro(['null', { type: 'record', name: 'User', fields }])
-  for (const name of ['userName', 'user_nmae', 'old_user_name'])
+  for (const name of ['userName', 'USER_NAME', 'old_user_name'])
     await expect(encode(format, { part: { id: 1, [name]: 2 } })).rejects.toThrow('did you mean user_name?')
   await expect(encode(format, { part: { User: { id: 1 } } })).rejects.toThrow('none of the fields of User')
   const part = { user_name: 1, userName: 1, line3: 3, password: 'secret' }
   expect(await decode(format, await encode(format, { part }))).toEqual({ part: { id: 0, user_name: 1, line2: 0 } })
 })
 
-test('Avro does not write a local midnight as the day before', async () => {
+test.each([
+  ['userId', 'userIds'],
+  ['state', 'stage'],
+  ['id', '_id'],
+  ['t', 'T'],
+  ['address2', 'address1'],
+  ['coupon', 'password'],
+])('Avro writes the default of %s for an object that has only %s', async (name, other) => {
+  const format = avro(record('P', { name, type: 'int', default: 0 }))
+  expect(await decode(format, await encode(format, { part: { [other]: 1 } }))).toEqual({ part: { [name]: 0 } })
+})
+
+test('an Avro date is the day in UTC, at every hour and in every time zone', async () => {
   onTestFinished(() => void vi.unstubAllEnvs())
   const format = avro(['null', { type: 'int', logicalType: 'date' }])
-  vi.stubEnv('TZ', 'Europe/Berlin')
-  await expect(encode(format, { part: new Date(2026, 0, 31) })).rejects.toThrow('the day before in UTC')
-  const days = [new Date('2026-01-31'), new Date('2026-01-31T23:30Z'), new Date('2026-01-31T00:00-05:00')]
   for (const zone of ['Europe/Berlin', 'America/New_York']) {
     vi.stubEnv('TZ', zone)
-    for (const part of days) expect(await decode(format, await encode(format, { part }))).toEqual({ part: days[0] })
+    for (let hour = 0; hour < 24; hour++) {
+      const part = new Date(Date.UTC(2026, 0, 31, hour))
+      expect(await decode(format, await encode(format, { part }))).toEqual({ part: new Date('2026-01-31') })
+    }
   }
 })
 
