@@ -301,11 +301,12 @@ export function createClientIn(world: ClientWorld, options: ClientOptions): Clie
   check('createClient', CLIENT_OPTIONS, options)
   const { tls, sasl, ...others } = options
   const given = withDefaults(DEFAULTS, others)
+  const bootstrap =
+    given.discoverBrokers !== undefined && given.bootstrap.length === 0 ? [] : brokerAddresses(given.bootstrap)
   const cluster = {
     ...given,
-    ...observability(world, given),
-    bootstrap:
-      given.discoverBrokers !== undefined && given.bootstrap.length === 0 ? [] : brokerAddresses(given.bootstrap),
+    ...observability(world, given, bootstrap),
+    bootstrap,
     requestTimeoutMs: timerMs(given.requestTimeoutMs),
     maxFrameBytes: MAX_FRAME_BYTES,
     retryBackoffMs: 50,
@@ -321,12 +322,14 @@ export function createClientIn(world: ClientWorld, options: ClientOptions): Clie
 function observability(
   world: ClientWorld,
   { clientId, logger, onRequest, openTelemetry, processSpans = 'child' }: ClientOptions & { readonly clientId: string },
+  [server]: ClusterOptions['bootstrap'],
 ): Pick<ClusterOptions, 'world' | 'telemetry' | 'tracing'> {
   const log = logger === undefined ? null : createLog(logger, world, clientId)
   const telemetry = new Telemetry(log, onRequest)
   const tracingOptions = {
     world,
     clientId,
+    server,
     processSpans,
     lags: () => telemetry.lag,
     memory: () => telemetry.consumerMemory,

@@ -1,3 +1,4 @@
+import type { Address } from '@millrace/base'
 import type { ConsumerMemory, MemberLag } from './metrics.ts'
 import type { Attributes, GaugeCallback, Meter } from './open-telemetry.ts'
 
@@ -16,15 +17,25 @@ export interface Destination {
 }
 
 /** The attributes that the span and the metrics of an operation share. */
-export function operationAttributes(operation: 'send' | 'receive' | 'process', destination: Destination): Attributes {
-  const attributes = destinationAttributes(destination)
+export function operationAttributes(
+  operation: 'send' | 'receive' | 'process',
+  destination: Destination,
+  server: Address | undefined,
+): Attributes {
+  const attributes = destinationAttributes(destination, server)
   attributes['messaging.operation.name'] = operation
   attributes['messaging.operation.type'] = operation
   return attributes
 }
 
-function destinationAttributes({ topic, partition, group }: Destination): Attributes {
-  const attributes: Attributes = { 'messaging.system': 'kafka', 'messaging.destination.name': topic }
+function clusterAttributes(server: Address | undefined): Attributes {
+  if (server === undefined) return { 'messaging.system': 'kafka' }
+  return { 'messaging.system': 'kafka', 'server.address': server.host, 'server.port': server.port }
+}
+
+function destinationAttributes({ topic, partition, group }: Destination, server: Address | undefined): Attributes {
+  const attributes = clusterAttributes(server)
+  attributes['messaging.destination.name'] = topic
   if (partition !== undefined) attributes['messaging.destination.partition.id'] = `${partition}`
   if (group !== undefined) attributes['messaging.consumer.group.name'] = group
   return attributes
@@ -33,6 +44,8 @@ function destinationAttributes({ topic, partition, group }: Destination): Attrib
 /** What the gauges of a client report. */
 export interface GaugeSources {
   readonly clientId: string
+  /** The first bootstrap address names the cluster. That of a leader would start new series after each election. */
+  readonly server?: Address | undefined
   readonly lags: () => readonly MemberLag[]
   readonly memory?: () => ConsumerMemory
 }
@@ -46,7 +59,7 @@ export class Instruments {
   /** Stops reporting the gauges. Until then the meter keeps the client in memory. */
   readonly close: () => void
 
-  constructor(meter: Meter, { clientId, lags, memory }: GaugeSources) {
+  constructor(meter: Meter, { clientId, server, lags, memory }: GaugeSources) {
     this.sent = meter.createCounter('messaging.client.sent.messages', {
       ...MESSAGES,
       description: 'Records that producers tried to send.',
@@ -63,7 +76,7 @@ export class Instruments {
       ...SECONDS,
       description: 'The duration of a handler call.',
     })
-    const client = { 'messaging.system': 'kafka', 'messaging.client.id': clientId }
+    const client = { ...clusterAttributes(server), 'messaging.client.id': clientId }
     const gauge = (
       name: string,
       options: { unit: string; description: string },
@@ -78,7 +91,7 @@ export class Instruments {
         'millrace.consumer.lag',
         { ...MESSAGES, description: 'Records of a partition that its consumer has yet to handle.' },
         (result) => {
-          for (const member of lags()) result.observe(member.lag, destinationAttributes(member))
+          for (const member of lags()) result.observe(member.lag, destinationAttributes(member, server))
         },
       ),
       gauge(

@@ -84,7 +84,7 @@ export class Tracing {
     const options = {
       // The conventions reserve PRODUCER for the span whose context the record carries.
       kind: origin.span === undefined ? SPAN_KIND.producer : SPAN_KIND.client,
-      attributes: this.spanAttributes(operationAttributes('send', record), record),
+      attributes: this.spanAttributes(operationAttributes('send', record, this.options.server), record),
       links: toLinks([origin.span, isInTrace ? undefined : active]),
     }
     const parent = isInTrace ? context.active() : origin.context
@@ -95,7 +95,7 @@ export class Tracing {
 
   /** Counts fetched records. */
   received(destination: Destination, count: number): void {
-    this.instruments?.consumed.add(count, operationAttributes('receive', destination))
+    this.instruments?.consumed.add(count, operationAttributes('receive', destination, this.options.server))
   }
 
   /** Runs a handler in the span `process TOPIC`, which ends when the handler returns, or when its promise settles. A batch is from one partition. */
@@ -104,7 +104,11 @@ export class Tracing {
     const [first] = records
     if (first === undefined || (records.length === 1 && this.isProcessing(first))) return handle()
     const { world } = this.options
-    const attributes = operationAttributes('process', { topic: first.topic, partition: first.partition, group })
+    const attributes = operationAttributes(
+      'process',
+      { topic: first.topic, partition: first.partition, group },
+      this.options.server,
+    )
     const { span, context } = this.startProcess(records, attributes)
     const startMs = world.now()
     return whenSettled(
@@ -145,11 +149,14 @@ export class Tracing {
       sent: (index, sent) => {
         span?.setAttribute('messaging.destination.partition.id', `${sent.partition}`)
         if (sent.offset >= 0) span?.setAttribute('messaging.kafka.offset', sent.offset)
-        end(operationAttributes('send', sent))
+        end(operationAttributes('send', sent, this.options.server))
         listener.sent(index, sent)
       },
       failed: (index, error) => {
-        end({ ...operationAttributes('send', { topic, partition }), 'error.type': recordError(span, error) })
+        end({
+          ...operationAttributes('send', { topic, partition }, this.options.server),
+          'error.type': recordError(span, error),
+        })
         listener.failed(index, error)
       },
     }
