@@ -33,5 +33,6 @@ export function addScheduled(program: Command): void {
 export function addScheduler(program: Command): void {
   withCluster(program.command('scheduler <topics...>'))
     .description('deliver the scheduled records of topics on Apache Kafka; a name that ends with * is a prefix')
+    .option('--listener <host:port>', 'serve /metrics and /livez at this address, without authentication')
     .action(async (topics, options) => (await import('../commands/scheduler.ts')).runScheduler(topics, options))
 }

@@ -6,14 +6,22 @@ import { PROCESS_CLOCK, StandaloneScheduler } from '@millrace/scheduler'
 import { commandProcess } from '../command-process.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
-import { waitForClusterId } from '../serving/beside-cluster.ts'
+import { parseListener, waitForClusterId } from '../serving/beside-cluster.ts'
+import { serveMetrics } from '../serving/metrics-server.ts'
 import { onShutdownSignal } from '../signals.ts'
 
 /** Delivers scheduled records on Apache Kafka until a signal stops it. */
-export async function runScheduler(patterns: readonly string[], options: ClusterOptions): Promise<void> {
+export async function runScheduler(
+  patterns: readonly string[],
+  options: ClusterOptions & { readonly listener?: string },
+): Promise<void> {
   patterns.forEach(checkPattern)
   const { stdout } = commandProcess()
   const log = processLogger({ pretty: options.json !== true, write: (line) => void stdout.write(line) })
+  let scheduler: StandaloneScheduler | null = null
+  const address = options.listener === undefined ? null : parseListener(options.listener, '0.0.0.0:8080')
+  using server = address && (await serveMetrics(address, (into) => scheduler?.metrics(into)))
+  if (server !== null) log.info({ url: `${server.url}/metrics` }, 'serving metrics')
   const stopped = new Promise<null>((resolve) =>
     onShutdownSignal((signal) => {
       log.info({ signal }, 'scheduler stopping')
@@ -25,8 +33,8 @@ export async function runScheduler(patterns: readonly string[], options: Cluster
     if (cluster === null) return
     log.info({ cluster, topics: patterns.join(), version: VERSION, commit: COMMIT }, 'scheduler starting')
     const deps = { client, clock: PROCESS_CLOCK, log, readAcls: () => readAcls(client) }
-    const scheduler = new StandaloneScheduler(deps, patterns)
-    void stopped.then(() => scheduler.stop())
+    scheduler = new StandaloneScheduler(deps, patterns)
+    void stopped.then(() => scheduler?.stop())
     await scheduler.run()
   }
   await withClient(options, run, { outlivesReader: true, clientId: 'millrace-scheduler' })

@@ -1,4 +1,5 @@
 export { PROCESS_CLOCK, type SchedulerClock } from './clock.ts'
+export { addSchedulerMetrics } from './metrics.ts'
 export { release, type ReleaseOutcome } from './release.ts'
 export {
   isOverdue,

@@ -117,17 +117,25 @@ function rethrowIfMissing(error: unknown): never {
   throw new StaleIndexError((error as Error).message)
 }
 
-/** The records of the complete batches that are no tombstones. Aborted ones do no harm, because no index has their offsets. */
+/** The records that are no tombstones. Aborted ones do no harm, because no index has their offsets. */
 function decode(bytes: Uint8Array, from: number): BatchRecord[] {
-  const records: BatchRecord[] = []
-  for (let at = 0, size = 0; (size = wholeBatchBytes(bytes, at)) > 0; at += size) {
-    const batch = bytes.subarray(at, at + size)
-    if (isControl(batch, 0) || nextOffset(batch, 0) <= from) continue
-    const name = codec(batch, 0)
-    if (name === null || !crcMatches(batch, 0))
-      throw new KafkaError(ErrorCode.CORRUPT_MESSAGE, `a batch at or after offset ${from}`)
-    const section = name === 'none' ? undefined : inflateStored(name, recordsSection(batch, 0), MAX_INFLATED_BYTES)
-    for (const record of readRecords(batch, 0, section)) if (record.value !== null) records.push(record)
-  }
-  return records
+  return completeBatches(bytes, from).flatMap((batch) => decodeBatch(batch).filter(({ value }) => value !== null))
+}
+
+/** The complete batches of a fetch that end after the offset `from`. */
+export function completeBatches(bytes: Uint8Array, from: number): Uint8Array[] {
+  const batches: Uint8Array[] = []
+  for (let at = 0, size = 0; (size = wholeBatchBytes(bytes, at)) > 0; at += size)
+    if (nextOffset(bytes, at) > from) batches.push(bytes.subarray(at, at + size))
+  return batches
+}
+
+/** The records of a batch. A transaction marker has none. */
+export function decodeBatch(batch: Uint8Array): BatchRecord[] {
+  if (isControl(batch, 0)) return []
+  const name = codec(batch, 0)
+  if (name === null || !crcMatches(batch, 0))
+    throw new KafkaError(ErrorCode.CORRUPT_MESSAGE, `the batch before offset ${nextOffset(batch, 0)}`)
+  const section = name === 'none' ? undefined : inflateStored(name, recordsSection(batch, 0), MAX_INFLATED_BYTES)
+  return [...readRecords(batch, 0, section)]
 }

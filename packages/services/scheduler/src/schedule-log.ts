@@ -1,7 +1,9 @@
-import { ErrorCode, MillraceError, scheduleTopic } from '@millrace/base'
+import { ErrorCode, isRetryTopic, MillraceError, scheduleTopic } from '@millrace/base'
 import { type Client, type ConsumedRecord, KafkaError, type TopicMetadata } from '@millrace/client'
-import { readScheduled } from '@millrace/records'
+import type { WaitingRetries } from '@millrace/client/internal'
+import { type BatchRecord, readScheduled } from '@millrace/records'
 import { Condition, type SchedulerClock } from './clock.ts'
+import { RecentFailures } from './recent-failures.ts'
 import { ScheduleIndex } from './schedule-index.ts'
 
 /** Indexing yields to the event loop after this time. */
@@ -17,6 +19,7 @@ export class ScheduleLog {
   readonly changes: Condition
   private readonly client: Client
   private readonly clock: SchedulerClock
+  private readonly failures: RecentFailures | null
   private readonly ending = new AbortController()
   /** The topic when it was opened, and its last stable offset then. */
   private opened: { readonly metadata: TopicMetadata; readonly endOffset: number } | null = null
@@ -28,6 +31,7 @@ export class ScheduleLog {
     this.target = target
     this.topic = scheduleTopic(target)
     this.changes = new Condition(clock)
+    this.failures = isRetryTopic(target) ? new RecentFailures(target) : null
   }
 
   /** All records below this offset are in the index. */
@@ -52,6 +56,11 @@ export class ScheduleLog {
 
   get hasEnded(): boolean {
     return this.ending.signal.aborted
+  }
+
+  /** The waiting retries, or null if the target is no retry topic or its schedule is not loaded. */
+  retries(): WaitingRetries | null {
+    return this.isLoaded ? (this.failures?.summary(this.index, this.clock.reachedMs()) ?? null) : null
   }
 
   /** Reads until `end` is called. Rejects if the topic cannot be read, or was truncated or re-created: then the index is of no use. */
@@ -114,12 +123,18 @@ export class ScheduleLog {
     return first
   }
 
-  /** An invalid record is due at once, so that it becomes a dead letter. Only brokers of Millrace refuse it. */
   private apply(record: ConsumedRecord): void {
     const { key, value, offset } = record
     if (key === null) return
     if (value === null) return this.index.set(key, null)
-    const scheduled = readScheduled(record)
-    this.index.set(key, { dueMs: typeof scheduled === 'string' ? record.timestamp : scheduled.dueMs, offset })
+    const dueMs = dueTime(record)
+    this.index.set(key, { dueMs, offset })
+    this.failures?.add(record, dueMs)
   }
+}
+
+/** An invalid record is due at once, so that it becomes a dead letter. Only brokers of Millrace refuse it. */
+export function dueTime(record: BatchRecord): number {
+  const scheduled = readScheduled(record)
+  return typeof scheduled === 'string' ? record.timestamp : scheduled.dueMs
 }

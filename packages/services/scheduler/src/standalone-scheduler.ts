@@ -1,5 +1,6 @@
 import {
   errorMessage,
+  type Exposition,
   isRetryTopic,
   MillraceError,
   scheduleTarget,
@@ -8,6 +9,7 @@ import {
 } from '@millrace/base'
 import type { Acl, Client, TopicMetadata, WorkGroup, WorkPart } from '@millrace/client'
 import { Condition } from './clock.ts'
+import { addSchedulerMetrics } from './metrics.ts'
 import { scheduleAclProblem } from './schedule-acls.ts'
 import { type SchedulerDeps, TopicScheduler } from './topic-scheduler.ts'
 import { ensureCompanion } from './topics.ts'
@@ -91,6 +93,17 @@ export class StandaloneScheduler {
   stop(error: unknown = null): void {
     this.end ??= { error }
     this.ending.notify()
+  }
+
+  /** Adds the same metrics as a node does, for the topics that this instance owns or refuses. */
+  metrics(into: Exposition): void {
+    const served = [...this.served]
+    const running = served.flatMap(([, { scheduler }]) => scheduler ?? [])
+    const refused = served.flatMap(([topic, { aclProblem, topicProblem }]) =>
+      (aclProblem ?? topicProblem) === null ? [] : topic,
+    )
+    const reported = running.map((scheduler) => scheduler.status()).filter(({ isActive }) => isActive)
+    addSchedulerMetrics(into, { reported, running, refused })
   }
 
   private async start(): Promise<void> {

@@ -1,5 +1,7 @@
 import { errorMessage, exponentialBackoff, type Logger } from '@millrace/base'
 import type { Client } from '@millrace/client'
+import type { WaitingRetries } from '@millrace/client/internal'
+import { BlockedRecords } from './blocked-records.ts'
 import { Condition, type SchedulerClock } from './clock.ts'
 import { Dispatcher } from './dispatcher.ts'
 import { StaleIndexError } from './payloads.ts'
@@ -22,8 +24,12 @@ export interface ScheduleStatus {
   readonly position: number
   readonly waiting: number
   readonly indexBytes: number
-  /** For how long the first record has been due; null if none is. */
+  /** For how long the first record has been due, even behind an open transaction; null if none is. */
   readonly overdueMs: number | null
+  /** Whether a record is due that no open transaction hides. */
+  readonly hasDueRecords: boolean
+  /** The delayed retries of a group, or null unless this is the loaded schedule of a retry topic. */
+  readonly retries: WaitingRetries | null
   /** Counts since its start. */
   readonly delivered: number
   readonly deadLetters: number
@@ -39,6 +45,7 @@ const MAX_WAIT_MS = 1_000
 /** The time that a predecessor gets to commit its last transaction. An abort would show `read_uncommitted` consumers its records twice. */
 const HANDOVER_MS = 250
 const CLOSE_TIMEOUT_MS = 2_000
+const BLOCKED = 'an open transaction blocks the schedule (millrace transaction list)'
 
 /** Schedules the records of one topic. As a standby it only keeps its index, so that it can take over at once. It retries after every error. */
 export class TopicScheduler {
@@ -47,6 +54,7 @@ export class TopicScheduler {
   private readonly closing: Condition
   private readonly counts = { delivered: 0, deadLetters: 0 }
   private log: ScheduleLog
+  private blocked: BlockedRecords | null = null
   private dispatcher: Dispatcher | null = null
   /** From when it may deliver, by the monotonic clock; null for a standby. */
   private activeFrom: number | null
@@ -64,7 +72,9 @@ export class TopicScheduler {
 
   status(): ScheduleStatus {
     const { index, isLoaded, position } = this.log
-    const overdueMs = this.deps.clock.reachedMs() - index.nextDueMs
+    const nowMs = this.deps.clock.reachedMs()
+    const blockedDueMs = this.blocked?.nextDueMs ?? Infinity
+    const overdueMs = nowMs - Math.min(index.nextDueMs, blockedDueMs)
     return {
       topic: this.target,
       isActive: this.activeFrom !== null,
@@ -73,8 +83,10 @@ export class TopicScheduler {
       waiting: index.size,
       indexBytes: index.bytes,
       overdueMs: overdueMs < 0 ? null : overdueMs,
+      hasDueRecords: index.nextDueMs <= nowMs,
+      retries: this.log.retries(),
       ...this.counts,
-      problem: this.failure?.message ?? null,
+      problem: this.failure?.message ?? (blockedDueMs <= nowMs ? BLOCKED : null),
     }
   }
 
@@ -114,6 +126,8 @@ export class TopicScheduler {
   private async serve(log: ScheduleLog): Promise<void> {
     const { changes } = log
     await changes.until(() => log.isLoaded || log.hasEnded)
+    this.blocked = new BlockedRecords(this.deps, log)
+    void this.blocked.watch(() => this.activeFrom !== null)
     while (!log.hasEnded)
       try {
         await this.step(log)

@@ -1,4 +1,5 @@
 // The nodes deliver nothing here, and the scheduler's client lists no topic as internal, as on Apache Kafka.
+import { Exposition } from '@millrace/base'
 import { type Acl, createClient, type TopicMetadata } from '@millrace/client'
 import { createTestCluster } from '@millrace/testing'
 import { afterAll, expect, test, vi } from 'vitest'
@@ -34,7 +35,12 @@ function start(patterns: readonly string[], readAcls: StandaloneDeps['readAcls']
     await running
     await client.close()
   }
-  return { states, close, [Symbol.asyncDispose]: close }
+  const samples = (name: string): readonly string[] => {
+    const metrics = new Exposition()
+    scheduler.metrics(metrics)
+    return [...metrics.texts()].join('').match(new RegExp(`(?<=^millrace_scheduler_${name}).*`, 'gm')) ?? []
+  }
+  return { states, samples, close, [Symbol.asyncDispose]: close }
 }
 
 test('two instances share the topics of a prefix, and one takes over when the other stops', async () => {
@@ -48,6 +54,9 @@ test('two instances share the topics of a prefix, and one takes over when the ot
     .toEqual([both, both])
   for (const topic of ['shared-1', 'shared-2']) await send(topic, 'before')
   for (const topic of ['shared-1', 'shared-2']) expect(await values(topic, 1)).toEqual(['before'])
+  await expect
+    .poll(() => [first, second].flatMap(({ samples }) => samples('delivered_records_total')).toSorted())
+    .toEqual(['{topic="shared-1"} 1', '{topic="shared-2"} 1'])
   await first.close()
   for (const topic of ['shared-1', 'shared-2']) await send(topic, 'after')
   for (const topic of ['shared-1', 'shared-2']) expect(await values(topic, 2)).toEqual(['before', 'after'])
@@ -63,6 +72,7 @@ test('nothing is delivered while the ACLs are unsafe or unknown', async () => {
   await expect.poll(state).toBe(DELIVERING)
   readAcls.mockResolvedValue([{ ...acl, resourceName: '__scheduled.guarded', principal: 'User:ann' } as Acl])
   await expect.poll(state).toBe('User:ann may write to __scheduled.guarded, but not to guarded')
+  expect(scheduler.samples('loaded')).toEqual(['{topic="guarded"} 0'])
   await send('guarded', 'held')
   readAcls.mockRejectedValue(new Error('denied'))
   await expect.poll(state).toBe('the ACLs cannot be read: denied')

@@ -32,6 +32,7 @@ export interface Roles {
   readonly services: {
     readonly problems: readonly HealthReason[]
     readonly migration: NodeCopies | null
+    readonly scheduler: { retries(): readonly object[] } | null
     metrics(into: Exposition): void
   }
   /** Those of its listeners with TLS. */
@@ -63,6 +64,7 @@ export async function route(roles: Roles, health: Health, path: string): Promise
   if (path === '/') return json(200, { node: nodeId, endpoints: listEndpoints(broker) })
   if (broker === null) return unknownPath(path, broker)
   if (path === '/activity' && roles.kafka !== null) return json(200, roles.kafka.activity.describe())
+  if (path === '/retries') return json(200, { retries: roles.services.scheduler?.retries() ?? [] })
   return path === '/migration' ? json(200, roles.services.migration ?? {}) : groupsResponse(broker, path)
 }
 
@@ -136,7 +138,7 @@ function unknownPath(path: string, broker: Broker | null): HttpResponse {
 
 /** Groups belong to brokers. */
 function listEndpoints(broker: Broker | null): readonly string[] {
-  return broker === null ? ENDPOINTS : [...ENDPOINTS, ...GROUP_ENDPOINTS, '/migration', '/activity']
+  return broker === null ? ENDPOINTS : [...ENDPOINTS, ...GROUP_ENDPOINTS, '/retries', '/migration', '/activity']
 }
 
 function listGroups(broker: Broker): object {

@@ -2,8 +2,6 @@ import {
   durationText,
   errorMessage,
   type Exposition,
-  gauge,
-  type MetricFamily,
   scheduleTarget,
   scheduleTargetProblem,
   scheduleTopic,
@@ -12,8 +10,9 @@ import {
 } from '@millrace/base'
 import type { Broker } from '@millrace/broker'
 import type { Client } from '@millrace/client'
+import type { WaitingRetries } from '@millrace/client/internal'
 import { restoreAttempt, isBeingCopied, topicClosure, topicIncarnation } from '@millrace/metadata'
-import type { ScheduleStatus, TopicScheduler } from '@millrace/scheduler'
+import type { addSchedulerMetrics, ScheduleStatus, TopicScheduler } from '@millrace/scheduler'
 import { parseBoolean, parseInteger, TOPIC_KEYS } from '@millrace/settings'
 import type { NodeCluster } from '../cluster/node-cluster.ts'
 import type { HealthReason } from '../http/health.ts'
@@ -35,6 +34,7 @@ interface HostedSchedule {
 interface Runtime {
   readonly client: Client
   readonly start: (schedule: HostedSchedule) => TopicScheduler
+  readonly addMetrics: typeof addSchedulerMetrics
 }
 
 const RETRY_US = 5_000_000
@@ -74,7 +74,7 @@ export class NodeScheduler {
       const replica = this.deps.broker.context.replicas.find(scheduleTopic(target), 0)
       if (!isActive) return true
       if (status === undefined || typeof replica === 'number') return false
-      return status.isLoaded && status.overdueMs === null && status.position >= replica.latestOffset(-1, 1).offset
+      return status.isLoaded && !status.hasDueRecords && status.position >= replica.latestOffset(-1, 1).offset
     })
   }
 
@@ -94,17 +94,14 @@ export class NodeScheduler {
   }
 
   metrics(into: Exposition): void {
-    for (const { topic, isLoaded, waiting, overdueMs, delivered, deadLetters } of this.status()) {
-      into.add(METRICS.loaded, [topic], isLoaded ? 1 : 0)
-      into.add(METRICS.delivered, [topic], delivered)
-      into.add(METRICS.deadLetters, [topic], deadLetters)
-      if (!isLoaded) continue
-      into.add(METRICS.waiting, [topic], waiting)
-      into.add(METRICS.overdue, [topic], (overdueMs ?? 0) / 1000)
-    }
-    if (this.running.size === 0) return
-    const indexBytes = [...this.running.values()].reduce((sum, one) => sum + one.status().indexBytes, 0)
-    into.add(METRICS.indexBytes, [], indexBytes)
+    this.runtime?.addMetrics(into, { reported: this.status(), running: [...this.running.values()] })
+  }
+
+  /** The retries in the schedules that this broker leads. Their error messages need the Read permission. */
+  retries(): readonly WaitingRetries[] {
+    return this.status()
+      .flatMap(({ retries }) => retries ?? [])
+      .map((retries) => ({ ...retries, last: retries.last && { ...retries.last, message: null } }))
   }
 
   async stop(): Promise<void> {
@@ -167,10 +164,17 @@ export class NodeScheduler {
   private async open(): Promise<void> {
     const { world, broker, openCluster } = this.deps
     try {
-      const [{ TopicScheduler }, cluster] = await Promise.all([schedulerModule.get(), openCluster()])
+      const [{ TopicScheduler, addSchedulerMetrics: addMetrics }, cluster] = await Promise.all([
+        schedulerModule.get(),
+        openCluster(),
+      ])
       const client = cluster.client({ clientId: 'scheduler', requestTimeoutMs: 10_000 })
       const clock = Object.assign(cluster.clock, { reachedMs: () => broker.reachedMs() })
-      this.runtime = { client, start: (one) => new TopicScheduler({ client, clock, log: world.log }, one.target, one) }
+      this.runtime = {
+        client,
+        addMetrics,
+        start: (one) => new TopicScheduler({ client, clock, log: world.log }, one.target, one),
+      }
       this.failure = null
       this.update({ hasNewConfigs: false })
     } catch (error) {
@@ -179,28 +183,4 @@ export class NodeScheduler {
       this.failure = { message: errorMessage(error), retry }
     }
   }
-}
-
-const PREFIX = 'millrace_scheduler_'
-
-function counter(name: string, help: string): MetricFamily {
-  return {
-    name: `${PREFIX}${name}_total`,
-    type: 'counter',
-    help: `${help}, since the broker started.`,
-    labels: ['topic'],
-  }
-}
-
-const METRICS = {
-  loaded: gauge(
-    `${PREFIX}loaded`,
-    ['topic'],
-    '1 if the scheduler has read the schedule of a topic, which this broker leads.',
-  ),
-  waiting: gauge(`${PREFIX}waiting_records`, ['topic'], 'Number of scheduled records that are not delivered yet.'),
-  overdue: gauge(`${PREFIX}overdue_seconds`, ['topic'], 'Time for which the first waiting record has been due.'),
-  delivered: counter('delivered_records', 'Scheduled records that were delivered'),
-  deadLetters: counter('dead_letters', 'Scheduled records that their target has rejected'),
-  indexBytes: gauge(`${PREFIX}index_bytes`, [], 'Memory for the waiting records of all schedules on this broker.'),
 }

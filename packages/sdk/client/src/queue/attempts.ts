@@ -148,7 +148,7 @@ export class Attempts<K, V> {
     const { cluster, group, signal } = this.deps
     const retried = this.retried(job)
     try {
-      if (!isFinal(error) && (await retries.schedule(retried))) return 'accept'
+      if (!isFinal(error) && (await retries.schedule(retried, error))) return 'accept'
     } catch (cause) {
       const problem = `group ${group}: the retry of ${job.name} cannot be scheduled, so it is attempted again soon: ${String(cause)}`
       if (!signal.aborted && job.attempt === 1) cluster.world.warn('MILLRACE_RETRY_WAITS', problem)

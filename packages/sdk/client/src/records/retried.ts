@@ -2,17 +2,44 @@
 import { DELIVERY_HEADER_PREFIX } from '@millrace/records'
 import { hash } from 'node:crypto'
 import { isRetryTopic, RETRY_PREFIX } from '@millrace/base'
+import { describeThrown } from '../thrown.ts'
 import type { ConsumedRecord, RecordHeader } from './record.ts'
 
 const PREFIX = 'millrace-retry-'
 /** Precedes the name of an original header that would otherwise be taken for one of this format, or of the scheduler. */
 const ESCAPE = `${PREFIX}header-`
 const MAX_GROUP_CHARACTERS = 200
+const MAX_ERROR_CHARACTERS = 60
+const MAX_MESSAGE_CHARACTERS = 300
+const MAX_HEADER_BYTES = 1_000
 
 /** A record as it was first consumed, and how many attempts at it have failed. */
 export interface Retried {
   readonly record: ConsumedRecord
   readonly failures: number
+}
+
+/** Why the last attempt at a record failed. The fields are null if its worker did not record them. */
+export interface RetryCause {
+  readonly group: string | null
+  /** The name of the error, such as `TypeError`. */
+  readonly error: string | null
+  /** The message can quote the record, so only users who may read the retry topic may see it. */
+  readonly message: string | null
+}
+
+/** The delayed retries of a group, as a reader of their schedule reports them. */
+export interface WaitingRetries {
+  readonly group: string
+  /** The retry topic. */
+  readonly topic: string
+  readonly waiting: number
+  /** When the first one is due, in milliseconds since the Unix epoch, or null if none waits. */
+  readonly nextDueMs: number | null
+  /** Whether consecutive records have failed, as when a service is down, rather than one now and then. */
+  readonly isOutage: boolean
+  /** The latest failure, with the offset of its retry in the schedule topic. */
+  readonly last: (Omit<RetryCause, 'group'> & { readonly atMs: number; readonly offset: number }) | null
 }
 
 /** The topic from which a group reads the records that `retry.delays` has postponed. */
@@ -22,9 +49,11 @@ export function retryTopic(group: string): string {
 }
 
 /** The headers of the record in the retry topic. */
-export function retryHeaders({ record, failures }: Retried): readonly RecordHeader[] {
+export function retryHeaders({ record, failures }: Retried, group: string, thrown: unknown): readonly RecordHeader[] {
   const { topic, partition, offset, timestamp, headers } = record
-  const added = Object.entries({ topic, partition, offset, timestamp, failures })
+  const { name, message } = describeThrown(thrown)
+  const cause = { group, error: name.slice(0, MAX_ERROR_CHARACTERS), message: message.slice(0, MAX_MESSAGE_CHARACTERS) }
+  const added = Object.entries({ topic, partition, offset, timestamp, failures, ...cause })
   const isReserved = (key: string): boolean => key.startsWith(PREFIX) || key.startsWith(DELIVERY_HEADER_PREFIX)
   const own = headers.map(({ key, value }) => ({ key: isReserved(key) ? ESCAPE + key : key, value }))
   return [...own, ...added.map(([name, value]) => ({ key: PREFIX + name, value: Buffer.from(String(value)) }))]
@@ -34,8 +63,7 @@ export function retryHeaders({ record, failures }: Retried): readonly RecordHead
 export function readRetried(raw: ConsumedRecord): Retried {
   const unchanged = { record: raw, failures: 0 }
   if (!isRetryTopic(raw.topic)) return unchanged
-  const text = (name: string): string =>
-    Buffer.from(raw.headers.findLast(({ key }) => key === PREFIX + name)?.value ?? []).toString()
+  const text = (name: string): string => headerText(raw.headers, name)
   const integer = (name: string): number => (/^-?\d{1,16}$/.test(text(name)) ? Number(text(name)) : Number.NaN)
   const position = { partition: integer('partition'), offset: integer('offset'), timestamp: integer('timestamp') }
   const [topic, failures] = [text('topic'), integer('failures')]
@@ -45,4 +73,18 @@ export function readRetried(raw: ConsumedRecord): Retried {
     return key.startsWith(PREFIX) ? [] : { key, value }
   })
   return { record: { ...raw, topic, ...position, headers }, failures }
+}
+
+/** Reads the cause from the headers of a retry. Any client can write them, so long texts are truncated again. */
+export function readRetryCause(headers: readonly RecordHeader[]): RetryCause {
+  return {
+    group: headerText(headers, 'group') || null,
+    error: headerText(headers, 'error').slice(0, MAX_ERROR_CHARACTERS) || null,
+    message: headerText(headers, 'message').slice(0, MAX_MESSAGE_CHARACTERS) || null,
+  }
+}
+
+function headerText(headers: readonly RecordHeader[], name: string): string {
+  const value = headers.findLast(({ key }) => key === PREFIX + name)?.value
+  return Buffer.from(value?.subarray(0, MAX_HEADER_BYTES) ?? []).toString()
 }

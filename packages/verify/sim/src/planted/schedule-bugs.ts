@@ -41,8 +41,8 @@ export const SCHEDULE_BUGS: readonly PlantedBug[] = [
   ]),
   bug('a replacement keeps the old due time', [
     LOG,
-    'record.timestamp : scheduled.dueMs',
-    'record.timestamp : (this.index.get(key) ?? scheduled).dueMs',
+    'const dueMs = dueTime(record)',
+    'const dueMs = this.index.get(key)?.dueMs ?? dueTime(record)',
   ]),
   bug('a cancellation has another key than its scheduled record', [
     'sdk/client/src/producer/scheduling.ts',

@@ -80,11 +80,11 @@ export class DelayedRetries {
   }
 
   /** Resolves with true when the next attempt is scheduled, and with false if the record gets none. */
-  async schedule({ record, failures }: Retried): Promise<boolean> {
+  async schedule({ record, failures }: Retried, thrown: unknown): Promise<boolean> {
     const deliverAfter = this.delays[failures]
     if (deliverAfter === undefined) return false
     const { key, value } = record
-    const headers = retryHeaders({ record, failures: failures + 1 })
+    const headers = retryHeaders({ record, failures: failures + 1 }, this.deps.group, thrown)
     try {
       await this.producer.send({ topic: this.topic, key, value, headers, deliverAfter })
       return true
@@ -100,13 +100,13 @@ export class DelayedRetries {
   }
 
   /** Like `schedule`, but if the retry topic was deleted, it waits for the new one instead of rejecting. */
-  async scheduleOrRecreate(retried: Retried): Promise<boolean> {
+  async scheduleOrRecreate(retried: Retried, thrown: unknown): Promise<boolean> {
     try {
-      return await this.schedule(retried)
+      return await this.schedule(retried, thrown)
     } catch (error) {
       if (!isUnknownTopic(error)) throw error
       await this.deps.cluster.topic(scheduleTopic(this.topic), this.deps.signal)
-      return this.schedule(retried)
+      return this.schedule(retried, thrown)
     }
   }
 

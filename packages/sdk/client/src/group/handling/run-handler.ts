@@ -62,7 +62,7 @@ export async function runHandler<K, V>(
     telemetry.counts.handlerErrors++
     // A missing permission is not the record's fault, and would fail every other record, too.
     if (!cursor.owner.isHeld || isAccessError(error)) throw error
-    if (retries !== null && !isFinal(error) && (await retries.scheduleOrRecreate(retried))) return null
+    if (retries !== null && !isFinal(error) && (await retries.scheduleOrRecreate(retried, error))) return null
     if (retries === null && failures + 1 < attempts && !isFinal(error))
       return world.now() + backoff({ world, backoffMs, backoffMaxMs }, failures)
     // The group is stuck in its retry topic, not at the original record.

@@ -1,0 +1,76 @@
+import { RETRY_PREFIX } from '@millrace/base'
+import { type ConsumedRecord, retryTopic } from '@millrace/client'
+import { readRetried, readRetryCause, type WaitingRetries } from '@millrace/client/internal'
+import type { ScheduleIndex } from './schedule-index.ts'
+
+/** The original position of a record that has failed, and the time of its next attempt. */
+interface Failure {
+  readonly topicPartition: string
+  readonly offset: number
+  readonly dueMs: number
+}
+
+const MAX_FAILURES = 1_000
+/** A failure still counts for this long after its retry was due, so that short delays do not hide an outage. */
+const KEPT_MS = 60_000
+/** In an outage, `share` of the `newest` failures, and at least `min`, are next to another failure. */
+const OUTAGE = { newest: 50, min: 10, share: 0.8 }
+/** A transaction marker can lie between two consecutive records. */
+const NEIGHBORS = [-2, -1, 1, 2]
+
+/**
+ * Remembers the latest failures in the schedule of a retry topic. The number of waiting retries cannot tell an outage
+ * from occasional failures, because it also grows with the traffic and the delays. Their original offsets can: in an
+ * outage they are consecutive.
+ */
+export class RecentFailures {
+  private readonly topic: string
+  /** The failures by their original position, the oldest first. */
+  private readonly failures = new Map<string, Failure>()
+  private group: string
+  private last: WaitingRetries['last'] = null
+
+  constructor(topic: string) {
+    this.topic = topic
+    this.group = topic.slice(RETRY_PREFIX.length)
+  }
+
+  /** Adds a record of the schedule topic. */
+  add(scheduled: ConsumedRecord, dueMs: number): void {
+    const { record, failures } = readRetried({ ...scheduled, topic: this.topic })
+    if (failures === 0) return
+    const { timestamp: atMs, offset, headers } = scheduled
+    this.remember({ topicPartition: `${record.topic}:${record.partition}`, offset: record.offset, dueMs }, atMs)
+    // A record that is due at once was released, and has not failed again.
+    if (dueMs <= atMs && this.last !== null) return
+    const { group, ...cause } = readRetryCause(headers)
+    if (group !== null && group !== this.group && retryTopic(group) === this.topic) this.group = group
+    this.last = { ...cause, atMs, offset }
+  }
+
+  summary({ size: waiting, nextDueMs }: Pick<ScheduleIndex, 'size' | 'nextDueMs'>, nowMs: number): WaitingRetries {
+    const { group, topic, last } = this
+    const isOutage = waiting > 0 && this.areConsecutive(nowMs)
+    return { group, topic, waiting, nextDueMs: waiting === 0 ? null : nextDueMs, isOutage, last }
+  }
+
+  private remember(failure: Failure, atMs: number): void {
+    const key = keyOf(failure)
+    this.failures.delete(key)
+    this.failures.set(key, failure)
+    for (const [oldest, { dueMs }] of this.failures) {
+      if (this.failures.size <= MAX_FAILURES && dueMs > atMs - KEPT_MS) return
+      this.failures.delete(oldest)
+    }
+  }
+
+  private areConsecutive(nowMs: number): boolean {
+    const newest = [...this.failures.values()].filter(({ dueMs }) => dueMs > nowMs - KEPT_MS).slice(-OUTAGE.newest)
+    const adjacent = newest.filter((failure) => NEIGHBORS.some((by) => this.failures.has(keyOf(failure, by))))
+    return adjacent.length >= Math.max(OUTAGE.min, OUTAGE.share * newest.length)
+  }
+}
+
+function keyOf({ topicPartition, offset }: Failure, distance = 0): string {
+  return `${topicPartition}:${offset + distance}`
+}
