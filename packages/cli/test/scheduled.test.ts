@@ -85,6 +85,8 @@ test.each([
   ['produce t --deliver-at 0 --deliver-after 1s', 'cannot be used with'],
   ['produce t --value x --schedule-id a', '--schedule-id needs a due time'],
   ['produce t --deliver-after 1s --schedule-id a', '--schedule-id needs --value'],
+  ['scheduled release t', 'either the IDs of records or --all'],
+  ['scheduled release t a --all', 'either the IDs of records or --all'],
   ['scheduler a,b', 'Records cannot be scheduled for "a,b"'],
 ])('%s is a usage error', async (line, problem) => {
   expect(await millrace(line)).toMatchObject({ code: 2, stderr: expect.stringContaining(problem) })

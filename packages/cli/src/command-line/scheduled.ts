@@ -25,8 +25,9 @@ export function addScheduled(program: Command): void {
   withConfirmation(reading('cancel <topic> <ids...>'))
     .description('cancel waiting records')
     .action(async (topic, ids, options) => (await load()).cancelScheduled(topic, ids, options))
-  reading('release <topic> <ids...>')
+  withConfirmation(reading('release <topic> [ids...]'))
     .description('make waiting records due now')
+    .option('--all', 'release all records that wait for the topic, such as the retries in __retry.GROUP')
     .action(async (topic, ids, options) => (await load()).releaseScheduled(topic, ids, options))
 }
 

@@ -1,8 +1,18 @@
-import { commandText, durationText, listText, MillraceError, parseDuration, pluralize } from '@millrace/base'
+import {
+  commandText,
+  countText,
+  durationText,
+  isRetryTopic,
+  listText,
+  MillraceError,
+  parseDuration,
+  pluralize,
+} from '@millrace/base'
 import { type Client, type ConsumedRecord, findAuthorizationError } from '@millrace/client'
 import {
   isOverdue,
   release,
+  releaseAll,
   scheduledTargets,
   type ScheduleEntry,
   ScheduleReader,
@@ -23,6 +33,10 @@ interface ReadOptions extends ClusterOptions {
 
 interface ListOptions extends ReadOptions, DecodeOptions {
   readonly limit: number
+}
+
+interface ReleaseOptions extends ReadOptions, ConfirmOptions {
+  readonly all?: boolean
 }
 
 const PROGRESS_MS = 5_000
@@ -116,10 +130,21 @@ export async function cancelScheduled(
 }
 
 /** Releases nothing if one of the IDs is not waiting. */
-export async function releaseScheduled(topic: string, given: readonly string[], options: ReadOptions): Promise<void> {
+export async function releaseScheduled(
+  topic: string,
+  given: readonly string[],
+  options: ReleaseOptions,
+): Promise<void> {
   const ids = [...new Set(given)]
+  if ((options.all === true) !== (ids.length === 0))
+    throw new UsageError(
+      'Specify either the IDs of records or --all.',
+      `List the IDs: millrace scheduled list ${commandText(topic)}`,
+    )
+  if (options.all === true) return withClient(options, (client) => releaseSchedule(client, topic, options))
   await withClient(options, async (client) => {
     using reader = await readWith(client, { topic, ids }, options)
+    if (!(await confirmRelease(topic, ids.length, { ...options, yes: true }))) return
     const gone: string[] = []
     for await (const { scheduleId, outcome } of release(client, reader, ids)) {
       const name = displayName(scheduleId)
@@ -130,6 +155,27 @@ export async function releaseScheduled(topic: string, given: readonly string[], 
     }
     if (gone.length > 0) throw notWaitingError(topic, gone)
   })
+}
+
+async function releaseSchedule(client: Client, topic: string, options: ReleaseOptions): Promise<void> {
+  using reader = (await hasSchedule(client, topic)) ? await readWith(client, { topic, ids: [] }, options) : null
+  const waiting = reader?.log.index.size ?? 0
+  if (!(await confirmRelease(topic, waiting, options))) return
+  let [released, shownAt] = [0, performance.now()]
+  for await (released of reader === null ? [] : releaseAll(client, reader)) {
+    if (performance.now() - shownAt < PROGRESS_MS) continue
+    shownAt = performance.now()
+    note(`Released ${countText(released)} of ${pluralize(waiting, 'record')}.`)
+  }
+  if (options.json === true) printJson({ topic, released })
+  else print(`Released ${pluralize(released, 'record')}.\n`)
+}
+
+function confirmRelease(topic: string, count: number, options: ConfirmOptions): Promise<boolean> {
+  const records = pluralize(count, 'record')
+  const cost = isRetryTopic(topic) ? ' Each uses up one attempt, so fix the cause of the failures first.' : ''
+  const effects = count === 0 ? [] : [`${records} will be delivered to ${topic} now.${cost}`]
+  return confirm(options, { question: `Release ${records}?`, effects: () => effects })
 }
 
 /** Uses the list of topics, because a request by name would create the schedule topic. Rejects for an unknown topic. */

@@ -1,6 +1,6 @@
 export { PROCESS_CLOCK, type SchedulerClock } from './clock.ts'
 export { addSchedulerMetrics } from './metrics.ts'
-export { release, type ReleaseOutcome } from './release.ts'
+export { release, releaseAll, type ReleaseOutcome } from './release.ts'
 export {
   isOverdue,
   scheduledTargets,

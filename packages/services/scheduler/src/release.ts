@@ -2,13 +2,17 @@ import { MillraceError } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { DELIVERY_HEADERS } from '@millrace/records'
 import { claim, ClaimProducer, ConflictError } from './claim.ts'
-import type { WaitingRecord } from './payloads.ts'
-import { type ScheduleReader, toEntry } from './schedule-reader.ts'
+import { contentBytes, type WaitingRecord } from './payloads.ts'
+import { dueTime } from './schedule-log.ts'
+import type { ScheduleReader } from './schedule-reader.ts'
 
 /** `already-due`: the record was left as it is, so that it keeps its order. */
 export type ReleaseOutcome = 'released' | 'already-due' | 'not-waiting'
 
 const ATTEMPTS = 3
+/** A claim takes records up to this size, so that they fit into one batch. */
+const CLAIM_BYTES = 256 << 10
+const RECORD_OVERHEAD_BYTES = 100
 
 /**
  * Makes waiting records due now, one after the other, and yields the outcome of each. A record is replaced with a claim, so one that is delivered or
@@ -19,10 +23,65 @@ export async function* release(
   reader: ScheduleReader,
   scheduleIds: readonly string[],
 ): AsyncGenerator<{ readonly scheduleId: string; readonly outcome: ReleaseOutcome }, void> {
-  const transactionalId = `millrace-release-${reader.log.target}`
-  // A record may fit into the schedule topic only with compression.
-  await using producer = new ClaimProducer(client, { transactionalId, compression: 'gzip' })
+  await using producer = openProducer(client, reader)
   for (const scheduleId of scheduleIds) yield { scheduleId, outcome: await releaseOne(producer, reader, scheduleId) }
+}
+
+/**
+ * Makes all records that wait at the time of the call due now, in the order of their delivery, and yields how many it
+ * has released so far. It skips those that are delivered, cancelled or replaced meanwhile.
+ */
+export async function* releaseAll(client: Client, reader: ScheduleReader): AsyncGenerator<number, void> {
+  await using producer = openProducer(client, reader)
+  const batch: WaitingRecord[] = []
+  let [released, bytes] = [0, 0]
+  for await (const record of reader.records(Infinity)) {
+    batch.push(record)
+    bytes += contentBytes(record) + RECORD_OVERHEAD_BYTES
+    if (bytes < CLAIM_BYTES) continue
+    yield (released += await releaseBatch(producer, reader, batch.splice(0)))
+    bytes = 0
+  }
+  yield released + (await releaseBatch(producer, reader, batch))
+}
+
+function openProducer(client: Client, { log }: ScheduleReader): ClaimProducer {
+  // A record may fit into the schedule topic only with compression.
+  return new ClaimProducer(client, { transactionalId: `millrace-release-${log.target}`, compression: 'gzip' })
+}
+
+/** Resolves with the number of released records. After a conflict it tries both halves, until the cause is alone. */
+async function releaseBatch(
+  producer: ClaimProducer,
+  reader: ScheduleReader,
+  batch: readonly WaitingRecord[],
+): Promise<number> {
+  const nowMs = Date.now()
+  const current = batch.filter(({ key, offset }) => {
+    const entry = reader.log.index.get(key)
+    return entry?.offset === offset && entry.dueMs > nowMs
+  })
+  if (current.length === 0 || (await tryRelease(producer, reader, current))) return current.length
+  if (current.length === 1) return 0
+  const first = await releaseBatch(producer, reader, current.splice(0, current.length >> 1))
+  return first + (await releaseBatch(producer, reader, current))
+}
+
+/** Releases all of the records, or resolves with false after a conflict. */
+async function tryRelease(
+  producer: ClaimProducer,
+  { log }: ScheduleReader,
+  records: readonly WaitingRecord[],
+): Promise<boolean> {
+  const nowMs = Date.now()
+  const replacements = records.map((waiting) => ({ waiting, by: dueAt(waiting, nowMs) }))
+  try {
+    await producer.transaction((transaction) => claim(transaction, log, replacements))
+    return true
+  } catch (error) {
+    if (error instanceof ConflictError) return false
+    throw error
+  }
 }
 
 async function releaseOne(
@@ -33,15 +92,8 @@ async function releaseOne(
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const waiting = await reader.record(scheduleId)
     if (waiting === null) return 'not-waiting'
-    const nowMs = Date.now()
-    if (toEntry(reader.log.target, waiting).dueMs <= nowMs) return 'already-due'
-    try {
-      const by = dueAt(waiting, nowMs)
-      await producer.transaction((transaction) => claim(transaction, reader.log, [{ waiting, by }]))
-      return 'released'
-    } catch (error) {
-      if (!(error instanceof ConflictError)) throw error
-    }
+    if (dueTime(waiting) <= Date.now()) return 'already-due'
+    if (await tryRelease(producer, reader, [waiting])) return 'released'
   }
   throw new MillraceError('REQUEST_REFUSED', `An application keeps replacing the scheduled record ${scheduleId}.`, {
     retriable: true,

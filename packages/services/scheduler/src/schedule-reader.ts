@@ -128,9 +128,14 @@ export class ScheduleReader implements Disposable {
 
   /** The first records, in the order of their delivery. */
   async *entries(limit: number): AsyncGenerator<ScheduleEntry, void> {
+    for await (const record of this.records(limit)) yield toEntry(this.log.target, record)
+  }
+
+  /** Like `entries`, but as they are in the schedule topic. Records that are scheduled meanwhile are left out. */
+  async *records(limit: number): AsyncGenerator<WaitingRecord, void> {
     for (const indexed of this.log.index.due(Infinity, limit)) {
       const record = await this.fetch(indexed)
-      if (record !== null) yield toEntry(this.log.target, record)
+      if (record !== null) yield record
     }
   }
 
@@ -194,7 +199,7 @@ export class ScheduleReader implements Disposable {
   }
 }
 
-export function toEntry(topic: string, record: WaitingRecord): ScheduleEntry {
+function toEntry(topic: string, record: WaitingRecord): ScheduleEntry {
   const parsed = readScheduled(record)
   const problem = typeof parsed === 'string' ? parsed : null
   const { dueMs, partition, timestamp, key, value, headers } =

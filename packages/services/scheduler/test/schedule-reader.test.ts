@@ -1,6 +1,6 @@
 import { createTestCluster } from '@millrace/testing'
 import { afterAll, expect, test, vi } from 'vitest'
-import { release, ScheduleReader } from '../src/index.ts'
+import { release, releaseAll, ScheduleReader } from '../src/index.ts'
 
 const cluster = await createTestCluster({ timeoutMs: 60_000 })
 afterAll(() => cluster.close())
@@ -76,3 +76,26 @@ test('a release does not bring back a record that was cancelled or replaced afte
   expect(await released(reader, 'replaced')).toEqual(['released'])
   expect(await cluster.records(topic, { count: 1 })).toMatchObject([{ value: 'new' }])
 })
+
+test.each(['1048588', '4000'])(
+  'all records are released in order with max.message.bytes=%s, except changed ones',
+  async (bytes) => {
+    const ids = Array.from({ length: 2_500 }, (_, at) => `job-${at}`)
+    const topic = await scheduled(...ids)
+    await client.admin.alterTopicConfigs(topic, { 'max.message.bytes': bytes })
+    using reader = await ScheduleReader.open(client, topic, LIMITS)
+    const { index } = reader.log
+    const stale = await collect(reader.records(Infinity))
+    const first = index.get(Buffer.from('job-0'))
+    await producer.cancel({ topic, scheduleId: 'job-0' })
+    await producer.send({ topic, value: 'new', scheduleId: 'job-1', deliverAfter: '1h' })
+    vi.spyOn(reader, 'records').mockImplementation(async function* () {
+      yield* stale
+    })
+    // Only the claim notices this cancellation.
+    vi.spyOn(index, 'get').mockReturnValueOnce(first)
+    expect(await collect(releaseAll(client, reader))).toEqual([expect.any(Number), 2_498])
+    expect((await cluster.records(topic, { count: 2_498 })).map(({ value }) => value)).toEqual(ids.slice(2))
+    await expect.poll(() => index.size).toBe(1)
+  },
+)
