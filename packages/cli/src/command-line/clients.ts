@@ -50,7 +50,9 @@ function addGroupLag(group: Command): void {
     'HTTP endpoints of the nodes (default: those that the brokers report)',
   ] as const
   withCluster(group.command('lag [groups...]'))
-    .description('show consumer lag in records and time, and when retention will delete unread records')
+    .description(
+      'show consumer lag in records and time, waiting retries, and when retention will delete unread records',
+    )
     .option(...http)
     .action(async (groups, options) => (await load()).groupLag(groups, options))
   withCluster(group.command('rebalances <group>'))

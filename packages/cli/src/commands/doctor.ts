@@ -25,6 +25,7 @@ import { type ClusterOptions, withClient } from '../connect.ts'
 import { httpAccess, httpGet } from '../http-access.ts'
 import { httpEndpoints, type HttpEndpoint } from '../http-endpoints.ts'
 import { wrapText, print, printJson, displayName, terminalWidth } from '../output.ts'
+import { checkRetries, type RetryCheckOptions } from '../waiting-retries.ts'
 
 const TIMEOUT_MS = 3_000
 
@@ -34,7 +35,7 @@ const CHECK_WIDTH = 'certificates'.length
 
 /** Checks a cluster as its clients see it. The exit code is 1 if there is a problem; warnings do not change it. */
 export async function doctor(options: ClusterOptions): Promise<void> {
-  const findings = await runChecks(options)
+  const findings = await runChecks(options, { errorMessages: true })
   for (const finding of findings) {
     if (options.json === true) printJson(finding)
     else print(formatResult(finding))
@@ -43,11 +44,14 @@ export async function doctor(options: ClusterOptions): Promise<void> {
 }
 
 /** Without a certificate that the client accepts, nothing else can be examined. */
-export async function runChecks(options: ClusterOptions): Promise<readonly CheckResult[]> {
+export async function runChecks(
+  options: ClusterOptions,
+  details: RetryCheckOptions = {},
+): Promise<readonly CheckResult[]> {
   const connection = await connectionSettings(options)
   const certificates = await certificatesAt(connection.bootstrap, connection)
   if (certificates.some(({ severity }) => severity === 'problem')) return certificates
-  return withClient(options, (client) => examine(client, connection))
+  return withClient(options, (client) => examine(client, connection, details))
 }
 
 async function certificatesAt(
@@ -57,7 +61,11 @@ async function certificatesAt(
   return tls ? checkCertificates(addresses, tls === true ? {} : tls) : []
 }
 
-async function examine(client: Client, connection: ConnectionOptions): Promise<readonly CheckResult[]> {
+async function examine(
+  client: Client,
+  connection: ConnectionOptions,
+  details: RetryCheckOptions,
+): Promise<readonly CheckResult[]> {
   const { clusterId, brokers } = await client.admin.describeCluster({ includeFenced: true })
   const running = brokers.filter(({ fenced }) => !fenced)
   const addresses = await checkAddresses(running, clusterId, connection)
@@ -76,6 +84,7 @@ async function examine(client: Client, connection: ConnectionOptions): Promise<r
     ['versions', async () => checkVersions(await client.admin.features.describe())],
     ['disks', async () => checkDisks(await client.admin.logDirs.describe(), await ofDisks())],
     ['requests', async () => checkRequests(await reports)],
+    ['retries', async () => checkRetries(client, await reports, details)],
     ['bucket', async () => checkBucket(await ofDisks())],
     ['backups', async () => checkBackups(await ofDisks())],
     ['settings', async () => checkSettings(await settings)],
@@ -110,7 +119,7 @@ function formatResult({ check, severity, message, fix }: CheckResult): string {
 /** Never rejects: a node that does not respond has a report without a clock, and no metrics. */
 function fetchNodeReports(
   endpoints: readonly HttpEndpoint[],
-): Promise<readonly (NodeReport & ActivityReport & { readonly metrics: string })[]> {
+): Promise<readonly (NodeReport & ActivityReport & HttpEndpoint & { readonly metrics: string })[]> {
   return Promise.all(
     endpoints.map(async (endpoint) => {
       const { url, access } = endpoint

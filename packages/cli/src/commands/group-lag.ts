@@ -1,31 +1,43 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pluralize, durationText, MillraceError } from '@millrace/base'
-import type {
-  GroupLag,
-  GroupRebalances,
-  GroupSummary,
-  LagStatus,
-  RebalanceCause,
-  RebalanceMove,
+import { retryTopic } from '@millrace/client'
+import type { WaitingRetries } from '@millrace/client/internal'
+import {
+  type GroupLag,
+  type GroupRebalances,
+  type GroupSummary,
+  type LagStatus,
+  lastErrorText,
+  type RebalanceCause,
+  type RebalanceMove,
+  releaseCommand,
+  waitingRetriesText,
+  withErrorMessages,
 } from '@millrace/diagnostics'
 import { connectionSettings } from '../client-settings.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { httpAccess } from '../http-access.ts'
 import { getJson, type HttpEndpoint, httpEndpoints, HttpRejection, namedEndpoints } from '../http-endpoints.ts'
-import { print, printError, printJson, printTable, displayName, watchReader } from '../output.ts'
+import { note, print, printError, printJson, printTable, displayName, watchReader } from '../output.ts'
+import { withProgramName } from '../program-name.ts'
 import { secondsCell } from '../times.ts'
+import { reportedRetries } from '../waiting-retries.ts'
 
 export interface LagOptions extends ClusterOptions {
   /** The HTTP endpoints to use instead of those that the brokers report. */
   readonly http?: string
 }
 
+/** A group has the field only while retries wait. */
+type WithRetries<T> = T & { readonly retries: WaitingRetries | undefined }
+
 /** Shows the lag of all groups, one per line, or the partitions of the given groups, with the time until retention deletes unread records. */
 export async function groupLag(names: readonly string[], options: LagOptions): Promise<void> {
   const endpoints = await findEndpoints(options)
   if (names.length === 0) return showAll(endpoints, options)
+  const retries = await findRetries(endpoints, names, options)
   for (const name of new Set(names)) {
-    const group = await fetchGroup<GroupLag>(endpoints, name, '')
+    const group = { ...(await fetchGroup<GroupLag>(endpoints, name, '')), retries: retries.get(name) }
     if (options.json === true) printJson(group)
     else showGroup(group)
   }
@@ -84,18 +96,46 @@ async function findEndpoints(options: LagOptions): Promise<readonly HttpEndpoint
   return namedEndpoints(options.http, await httpAccess(await connectionSettings(options)))
 }
 
+/** The waiting retries by group. With `--http` there is no connection to the brokers, which have the error messages. */
+async function findRetries(
+  endpoints: readonly HttpEndpoint[],
+  groups: readonly string[],
+  options: LagOptions,
+): Promise<ReadonlyMap<string, WaitingRetries>> {
+  if (groups.length === 0) return new Map()
+  const {
+    byTopic,
+    failures: [failure],
+  } = await reportedRetries(endpoints)
+  if (failure !== undefined) note(`Waiting retries may be missing. ${failure.message}`)
+  const waiting = groups.flatMap((group) => {
+    const retries = byTopic.get(retryTopic(group))
+    return retries === undefined || retries.waiting === 0 ? [] : { ...retries, group }
+  })
+  const hasMessages = waiting.length > 0 && options.http === undefined
+  const found = hasMessages ? await withClient(options, (client) => withErrorMessages(client, waiting)) : waiting
+  return new Map(found.map((retries) => [retries.group, retries]))
+}
+
 /** Each node reports the groups that it coordinates. If a node does not respond, the groups of the others are shown before the error. */
 async function showAll(endpoints: readonly HttpEndpoint[], options: LagOptions): Promise<void> {
   const responses = await Promise.allSettled(
     endpoints.map((endpoint) => getJson<{ readonly groups: readonly GroupSummary[] }>(endpoint, '/groups')),
   )
-  const groups = responses
+  const summaries = responses
     .flatMap((response) => (response.status === 'fulfilled' ? response.value.groups : []))
     .toSorted((a, b) => (a.group < b.group ? -1 : 1))
+  const responding = endpoints.filter((_, at) => responses[at]?.status === 'fulfilled')
+  const retries = await findRetries(
+    responding,
+    summaries.map(({ group }) => group),
+    options,
+  )
+  const groups = summaries.map((summary) => ({ ...summary, retries: retries.get(summary.group) }))
   const failed = responses.filter((one) => one.status === 'rejected').map(({ reason }) => reason as MillraceError)
   const [first] = failed
   if (options.json === true) for (const group of groups) printJson(group)
-  else if (groups.length > 0) printTable(SUMMARY, groups.map(summaryCells))
+  else if (groups.length > 0) printSummaries(groups)
   else if (first === undefined) printError('There are no groups.\n')
   if (first === undefined) return
   throw new MillraceError('UNREACHABLE', failed.map(({ message }) => message).join('\n'), {
@@ -121,8 +161,22 @@ function summaryCells(group: GroupSummary): readonly (string | number)[] {
   ]
 }
 
-function showGroup(group: GroupLag): void {
-  printTable(SUMMARY, [summaryCells(group)])
+/** A failed record no longer counts as lag, so the retries follow the table. */
+function printSummaries(groups: readonly WithRetries<GroupSummary>[]): void {
+  printTable(SUMMARY, groups.map(summaryCells))
+  const nowMs = Date.now()
+  for (const { group, retries } of groups) {
+    if (retries === undefined) continue
+    const inMs = (retries.nextDueMs ?? 0) - nowMs
+    const next = inMs > 0 ? `the next in ${durationText(inMs)}` : 'the next is due'
+    print(`\n${displayName(group)} ${waitingRetriesText(retries)}, ${next}.\n`)
+    print(`  ${displayName(lastErrorText(retries, nowMs))}\n`)
+    print(`  To retry all now: ${withProgramName(releaseCommand(retries.topic))}\n`)
+  }
+}
+
+function showGroup(group: WithRetries<GroupLag>): void {
+  printSummaries([group])
   print('\n')
   const titles = [
     'TOPIC',

@@ -13,6 +13,7 @@ export const FINDING_KINDS = [
   'slow-disk',
   'event-loop-busy',
   'slow-follower',
+  'retries-waiting',
   'members-time-out',
   'group-behind',
   'acl-missing',

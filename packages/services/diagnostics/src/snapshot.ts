@@ -1,4 +1,5 @@
 import type { BackupStatus, RemoteLog } from '@millrace/client'
+import type { WaitingRetries } from '@millrace/client/internal'
 import type { Finding } from './finding.ts'
 
 /** What a cluster looked like at one time. Everything in it is prepared, so that pages only select and sort. */
@@ -129,6 +130,8 @@ export interface GroupState {
   readonly behindMs: number | null
   /** Why it is behind, in a few words; null if unknown, or if it is not. */
   readonly because: string | null
+  /** Its delayed retries, which are no part of its lag. Absent if it uses none, or if they are unknown. */
+  readonly retries?: WaitingRetries | undefined
   /** The finding about this group. */
   readonly risk: Finding | null
 }

@@ -1,6 +1,6 @@
 import { errorMessage, exponentialBackoff, type Logger } from '@millrace/base'
 import type { Client } from '@millrace/client'
-import type { WaitingRetries } from '@millrace/client/internal'
+import { type WaitingRetries, withoutErrorMessage } from '@millrace/client/internal'
 import { BlockedRecords } from './blocked-records.ts'
 import { Condition, type SchedulerClock } from './clock.ts'
 import { Dispatcher } from './dispatcher.ts'
@@ -28,7 +28,7 @@ export interface ScheduleStatus {
   readonly overdueMs: number | null
   /** Whether a record is due that no open transaction hides. */
   readonly hasDueRecords: boolean
-  /** The delayed retries of a group, or null unless this is the loaded schedule of a retry topic. */
+  /** The retries of a group, without the error message. Null unless this is the loaded schedule of a retry topic. */
   readonly retries: WaitingRetries | null
   /** Counts since its start. */
   readonly delivered: number
@@ -73,6 +73,7 @@ export class TopicScheduler {
   status(): ScheduleStatus {
     const { index, isLoaded, position } = this.log
     const nowMs = this.deps.clock.reachedMs()
+    const retries = this.log.retries()
     const blockedDueMs = this.blocked?.nextDueMs ?? Infinity
     const overdueMs = nowMs - Math.min(index.nextDueMs, blockedDueMs)
     return {
@@ -84,7 +85,7 @@ export class TopicScheduler {
       indexBytes: index.bytes,
       overdueMs: overdueMs < 0 ? null : overdueMs,
       hasDueRecords: index.nextDueMs <= nowMs,
-      retries: this.log.retries(),
+      retries: retries && withoutErrorMessage(retries),
       ...this.counts,
       problem: this.failure?.message ?? (blockedDueMs <= nowMs ? BLOCKED : null),
     }

@@ -97,11 +97,9 @@ export class NodeScheduler {
     this.runtime?.addMetrics(into, { reported: this.status(), running: [...this.running.values()] })
   }
 
-  /** The retries in the schedules that this broker leads. Their error messages need the Read permission. */
+  /** The retries in the schedules that this broker leads. */
   retries(): readonly WaitingRetries[] {
-    return this.status()
-      .flatMap(({ retries }) => retries ?? [])
-      .map((retries) => ({ ...retries, last: retries.last && { ...retries.last, message: null } }))
+    return this.status().flatMap(({ retries }) => retries ?? [])
   }
 
   async stop(): Promise<void> {

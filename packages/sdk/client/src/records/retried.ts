@@ -84,6 +84,11 @@ export function readRetryCause(headers: readonly RecordHeader[]): RetryCause {
   }
 }
 
+/** The same report for somebody who may not read the retry topic. */
+export function withoutErrorMessage(retries: WaitingRetries): WaitingRetries {
+  return { ...retries, last: retries.last && { ...retries.last, message: null } }
+}
+
 function headerText(headers: readonly RecordHeader[], name: string): string {
   const value = headers.findLast(({ key }) => key === PREFIX + name)?.value
   return Buffer.from(value?.subarray(0, MAX_HEADER_BYTES) ?? []).toString()

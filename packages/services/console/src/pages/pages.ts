@@ -13,6 +13,7 @@ import { findPage } from './find/find-page.ts'
 import { deleteGroup, moveGroup } from './groups/group-changes.ts'
 import { groupPage } from './groups/group-page.ts'
 import { groupsPage } from './groups/groups-page.ts'
+import { releaseRetries } from './groups/retries.ts'
 import { overviewPage } from './overview/overview-page.ts'
 import { migrationPage } from './migration/migration-page.ts'
 import type { Change, Page } from './page.ts'
@@ -59,6 +60,7 @@ export const CHANGES: readonly Change[] = [
   startQuery,
   moveGroup,
   deleteGroup,
+  releaseRetries,
   changeConnector,
   ...DEAD_LETTER_CHANGES,
   ...BROKER_CHANGES,

@@ -8,6 +8,7 @@ export interface CheckResult {
     | 'topics'
     | 'disks'
     | 'requests'
+    | 'retries'
     | 'bucket'
     | 'backups'
     | 'settings'

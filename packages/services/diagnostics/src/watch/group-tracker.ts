@@ -1,5 +1,6 @@
 import { sum } from '@millrace/base'
 import type { CommittedOffset, FirstRecord, GroupListing, ShareOffset } from '@millrace/client'
+import type { WaitingRetries } from '@millrace/client/internal'
 import type { GroupFacts, Position, Timeouts } from '../judge/groups.ts'
 import type { GroupState } from '../snapshot.ts'
 import { Samples } from './samples.ts'
@@ -42,6 +43,7 @@ export class GroupTracker {
   listing: GroupListing
   membership: GroupMembership | null = null
   timeouts: Timeouts | null = null
+  retries: WaitingRetries | undefined
   readonly unreadSamples = new Samples(MINUTE_MS)
   readonly behindSamples = new Samples(MINUTE_MS)
   private positions: Map<string, TrackedPosition> | null = null
@@ -135,6 +137,7 @@ export class GroupTracker {
       unread: this.ofAll(this.unread),
       behindMs: this.ofAll(this.behindMs),
       because,
+      retries: this.retries,
     }
   }
 

@@ -1,11 +1,12 @@
 import { toChunks } from '@millrace/base'
-import type { GroupListing, TopicPartition } from '@millrace/client'
+import { type GroupListing, retryTopic, type TopicPartition } from '@millrace/client'
 import type { MissingUse } from '../judge/missing-topics.ts'
 import { findFirstRecords } from './first-records.ts'
 import { type GroupOffset, GroupTracker } from './group-tracker.ts'
 import { findWaitingGroups, neededTopics } from './missing-uses.ts'
 import type { OffsetSample } from './offset-history.ts'
 import { PeriodicTask, partialResults, type RefreshContext, sentence } from './refresh-context.ts'
+import { readRetries } from './retries-reader.ts'
 import type { TopicTracker } from './topic-tracker.ts'
 import type { NodeEndpoints } from './traffic-reader.ts'
 
@@ -44,6 +45,15 @@ export class GroupsReader {
     })
     await context.gaps.capture('Offsets of groups', () => this.readOffsets(context, topics))
     this.waiting = (await context.gaps.capture('Missing topics', () => this.readWaiting(context, topics))) ?? []
+    const retries = await readRetries(
+      context,
+      Array.from(topics.values(), ({ metadata }) => metadata),
+      this.nodes,
+    )
+    for (const [group, tracker] of this.trackers) {
+      const own = retries.get(retryTopic(group))
+      tracker.retries = own && { ...own, group }
+    }
   }
 
   /** A membership can be a minute old, so the groups that seem to wait are described again. */

@@ -5,6 +5,7 @@ import { type TopicGrowth, diagnoseBroker } from '../judge/brokers.ts'
 import { diagnoseGroup } from '../judge/groups.ts'
 import { diagnoseMissingTopics, missingTopicRisk, type MissingUse } from '../judge/missing-topics.ts'
 import { mergeFindings, rankFindings } from '../judge/ranking.ts'
+import { diagnoseRetries } from '../judge/retries.ts'
 import { type BrokerSet, toBrokerSet, diagnoseTopic } from '../judge/topics.ts'
 import type { BrokerState, ClusterSnapshot, GroupState, TopicState } from '../snapshot.ts'
 import { BrokerTracker } from './broker-tracker.ts'
@@ -153,7 +154,8 @@ async function groupStates(
   for (const [name, tracker] of groups) {
     const { finding, because } = diagnoseGroup(tracker.toFacts(), nowMs)
     const task = failed.get(name)
-    const risk = task === undefined ? finding : null
+    const [worst = null] = rankFindings([finding ?? [], diagnoseRetries(tracker.retries, nowMs) ?? []].flat())
+    const risk = task === undefined ? worst : null
     const waiting = missingTopicRisk(name, missing)
     const reason = because === null ? (waiting?.brief ?? null) : (task ?? because)
     states.set(name, { ...tracker.state(reason), risk: risk ?? waiting })

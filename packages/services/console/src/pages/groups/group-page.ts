@@ -17,6 +17,7 @@ import { partitionsTable, recordUrl } from './partitions.ts'
 import { rebalancesTable } from './rebalances.ts'
 import { readReset, type OffsetReset } from './reset.ts'
 import { resetPane } from './reset-pane.ts'
+import { readGroupRetries, retriesSection } from './retries.ts'
 import { renderExplanation, type GroupDiagnosis, headline } from './sentence.ts'
 import { readShareDetails, type ShareDetails, shareSections } from './share-group.ts'
 
@@ -31,7 +32,8 @@ export const groupPage: Page = {
     if (group !== null) {
       const visible = (await visitor.seesCluster()) ? group : withoutCauseDetails(group)
       const details = group.isShare ? { ...visible, share: await readShareDetails(group, request) } : visible
-      return buildView(details, await readReset(request, group), request)
+      const retries = await readGroupRetries(group, request)
+      return buildView({ ...details, retries }, await readReset(request, group), request)
     }
     const known = snapshot.groups.get(name)
     // The group may have been deleted since the snapshot. Only of this type the client cannot know more.
@@ -75,6 +77,7 @@ export function buildView(
         ${renderBar(group, stuck)}
       </section>
       ${query['change'] === 'delete' && html`<div class="gap">${deletePanel(group, request)}</div>`}
+      ${retriesSection(group, request)}
       <div class="with gap">
         <div>
           ${share !== undefined && shareSections(share)}

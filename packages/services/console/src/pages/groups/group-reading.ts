@@ -1,5 +1,6 @@
 import { type Client, type Coordinator, type GroupMember, KafkaError, type PartitionLag } from '@millrace/client'
 import { ErrorCode } from '@millrace/base'
+import type { WaitingRetries } from '@millrace/client/internal'
 import type { GroupLag, GroupRebalances, NodeEndpoints, RebalanceCause } from '@millrace/diagnostics'
 
 /** What is known about a group now. */
@@ -14,6 +15,8 @@ export interface GroupDetails {
   readonly partitions: readonly GroupPartition[]
   /** The newest first; null if the cluster does not report them. */
   readonly rebalances: readonly Rebalance[] | null
+  /** Absent if it uses no delayed retries. */
+  readonly retries?: WaitingRetries | 'unknown' | undefined
 }
 
 export interface GroupPartition extends PartitionLag {

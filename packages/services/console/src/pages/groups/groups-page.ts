@@ -75,6 +75,8 @@ function renderHeading(all: readonly GroupState[], request: PageRequest): string
   if (all.length === 0) return noneText(request, 'consumer groups')
   if (behind > 0)
     return `${countText(behind)} of ${pluralize(all.length, 'group')} ${behind === 1 ? 'is' : 'are'} behind.`
+  const failing = all.filter(({ retries }) => retries?.isOutage === true).length
+  if (failing > 0) return `${pluralize(failing, 'group has', 'groups have')} failed records waiting for a retry.`
   return all.length === 1 ? 'The only group is not behind.' : `None of ${countText(all.length)} groups is behind.`
 }
 
@@ -130,12 +132,14 @@ function renderTable(groups: readonly GroupState[], { history, snapshot }: PageR
     </p>`
   if (groups.length === 0)
     return html`<p class="none">No group matches. The filter matches any part of the name; * is a wildcard.</p>`
+  const hasRetries = groups.some(({ retries }) => retries !== undefined)
   return html`<table class="list long gap">
     <thead>
       <tr>
         <th>Group</th>
         <th class="r">Time lag</th>
         <th class="r wide">Offset lag</th>
+        ${hasRetries && html`<th class="r">Waiting retries</th>`}
         <th class="wide">1 hour</th>
         <th>Cause</th>
         <th>State</th>
@@ -145,12 +149,13 @@ function renderTable(groups: readonly GroupState[], { history, snapshot }: PageR
     </thead>
     <tbody>
       ${groups.map((group) => {
-        const { name, behindMs, unread, because, state, members, risk } = group
+        const { name, behindMs, unread, because, state, members, retries, risk } = group
         const isBad = risk?.severity === 'problem'
         return html`<tr>
           <th scope="row"><a href="${buildUrl(['groups', name])}">${name}</a></th>
           <td class="r ${isBad ? 'err' : ''}">${behindMs !== null && durationText(behindMs)}</td>
           <td class="r wide">${unread !== null && countText(unread)}</td>
+          ${hasRetries && html`<td class="r ${retries?.isOutage === true && 'warn'}">${retries !== undefined && countText(retries.waiting)}</td>`}
           <td class="wide">${spark(history.timeLag(name), isBad ? 'e' : '')}</td>
           <td>${because}</td>
           <td>${stateText(state)}</td>

@@ -1,5 +1,5 @@
 import { pluralize, countText, durationText, html, type Markup, momentText } from '@millrace/base'
-import type { Finding, GroupState } from '@millrace/diagnostics'
+import { type Finding, type GroupState, waitingRetriesText } from '@millrace/diagnostics'
 import type { GroupDetails, GroupPartition } from './group-reading.ts'
 import { isTimeout } from './rebalances.ts'
 
@@ -15,7 +15,7 @@ export interface GroupDiagnosis {
 
 /** Who is behind, since when and why. */
 export function headline(group: GroupDetails, { finding, state }: GroupDiagnosis): string {
-  const { name, members, partitions } = group
+  const { name, members, partitions, retries } = group
   const [read, notRead] = group.isShare ? ['finished', 'unfinished'] : ['read', 'unread']
   if (finding !== null) return finding.message.split(/(?<=[.!?]) (?=[A-Z])/)[0] ?? finding.message
   const behindMs = state?.behindMs ?? 0
@@ -24,6 +24,9 @@ export function headline(group: GroupDetails, { finding, state }: GroupDiagnosis
     return `The lag of ${name} is unknown: ${pluralize(lost, 'partition')} ${lost === 1 ? 'is' : 'are'} deleted or without a leader.`
   const known = partitions.flatMap(({ lag }) => lag ?? [])
   const unread = known.reduce((sum, lag) => sum + lag, 0)
+  if (unread === 0 && retries === 'unknown') return `${name} has no lag, but records may be waiting for a retry.`
+  if (unread === 0 && typeof retries === 'object' && retries.waiting > 0)
+    return `${name} ${members.length === 0 ? 'has no members, and ' : ''}${waitingRetriesText(retries)}.`
   if (known.length === 0)
     return members.length === 0
       ? `${name} has neither members nor offsets.`

@@ -1,4 +1,5 @@
 import type { Client, DeadLetterOptions } from '@millrace/client'
+import type { WaitingRetries } from '@millrace/client/internal'
 import { copyRecord, type DecodedRecord, recordBytes, RecordDecoder } from '@millrace/query'
 import { scheduledTargets, type ScheduleEntry, ScheduleReader, type ScheduleSummary } from '@millrace/scheduler'
 import { getOrStart, type Scan, SCAN_LIMITS } from '../../dead-letters/scans.ts'
@@ -7,7 +8,7 @@ import type { PageRequest } from '../../page.ts'
 import { userRegistry } from '../../schemas/user-schemas.ts'
 
 /** The index of this many records takes 20 MB. */
-const READ_LIMITS = { timeoutMs: 30_000, maxRecords: 500_000 }
+export const READ_LIMITS = { timeoutMs: 30_000, maxRecords: 500_000 }
 const MAX_ROWS = 50
 /** Rows stay in memory, so a larger record has no preview. */
 const MAX_ROW_BYTES = 8_192
@@ -36,6 +37,8 @@ export interface Row extends Pick<ScheduleEntry, 'scheduleId' | 'dueMs'> {
 
 export interface Schedule extends ScheduleSummary {
   readonly readMs: number
+  /** Null unless the whole schedule of a retry topic was read. */
+  readonly retries: WaitingRetries | null
   readonly histogram: Histogram
   /** The first records, in the order of their delivery. */
   readonly rows: readonly Row[]
@@ -78,7 +81,7 @@ async function readSchedule(
     signal?.throwIfAborted()
     rows.push(await toRow(entry, decoder))
   }
-  return { ...summary, readMs, histogram, rows }
+  return { ...summary, readMs, retries: reader.log.retries(), histogram, rows }
 }
 
 async function toRow(entry: ScheduleEntry, decoder: RecordDecoder): Promise<Row> {

@@ -1,0 +1,37 @@
+import { commandText, pluralize, roundedDurationText } from '@millrace/base'
+import type { WaitingRetries } from '@millrace/client/internal'
+import type { Finding } from '../finding.ts'
+
+/** A finding if the retries of a group wait because of an outage. Occasional retries are normal, and yield null. */
+export function diagnoseRetries(retries: WaitingRetries | undefined, nowMs: number): Finding | null {
+  if (retries?.isOutage !== true) return null
+  const { group, topic } = retries
+  return {
+    kind: 'retries-waiting',
+    severity: 'warning',
+    message: `Group ${group} ${waitingRetriesText(retries)}, because consecutive records have failed. ${lastErrorText(retries, nowMs)}`,
+    brief: waitingRetriesText(retries),
+    fix: `Check the service that its handler calls. When it works again, retry them at once: ${releaseCommand(topic)}`,
+    subject: { type: 'group', name: group },
+    sinceMs: null,
+    dueMs: null,
+  }
+}
+
+/** Continues a sentence that begins with the name of the group. */
+export function waitingRetriesText({ waiting }: WaitingRetries): string {
+  return `has ${pluralize(waiting, 'record')} waiting for a retry`
+}
+
+/** One line, such as `Last error, 3 s ago: TypeError: fetch failed.` */
+export function lastErrorText({ last }: WaitingRetries, nowMs: number): string {
+  if (last === null || last.error === null) return 'Its workers have not recorded the error.'
+  const error = last.message === null ? last.error : `${last.error}: ${last.message}`
+  const age = roundedDurationText(Math.max(1_000, nowMs - last.atMs))
+  return `Last error, ${age} ago: ${error.replaceAll(/\s+/g, ' ').replace(/\.? ?$/, '')}.`
+}
+
+/** The command that makes all waiting retries of a retry topic due. */
+export function releaseCommand(topic: string): string {
+  return `millrace scheduled release ${commandText(topic)} --all`
+}

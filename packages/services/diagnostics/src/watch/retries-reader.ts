@@ -1,0 +1,73 @@
+import { isRetryTopic, scheduleTarget, scheduleTopic, toChunks } from '@millrace/base'
+import type { Client, TopicMetadata } from '@millrace/client'
+import { readRetryCause, type WaitingRetries } from '@millrace/client/internal'
+import type { RefreshContext } from './refresh-context.ts'
+import type { NodeEndpoints } from './traffic-reader.ts'
+
+const MESSAGES_MS = 3_000
+const CONCURRENCY = 8
+const FETCH_BYTES = 1_024
+const WHAT = 'Waiting retries'
+
+/** The retry topics that have a schedule, each with the leader of that schedule. */
+export function retrySchedules(topics: readonly TopicMetadata[]): ReadonlyMap<string, number> {
+  const leaders = new Map<string, number>()
+  for (const { name, partitions } of topics) {
+    const target = scheduleTarget(name)
+    if (target !== null && isRetryTopic(target)) leaders.set(target, partitions[0]?.leader ?? -1)
+  }
+  return leaders
+}
+
+/** Asks the leaders of the schedules for the waiting retries, and returns them by retry topic. */
+export async function readRetries(
+  { client, gaps }: RefreshContext,
+  topics: readonly TopicMetadata[],
+  nodes: NodeEndpoints | null,
+): Promise<ReadonlyMap<string, WaitingRetries>> {
+  const schedules = retrySchedules(topics)
+  const responses = await Promise.allSettled(
+    Array.from(new Set(schedules.values()), async (id) =>
+      nodes === null || id < 0 ? [] : (JSON.parse(await nodes.get(id, '/retries')) as NodeRetries).retries,
+    ),
+  )
+  const reported = responses.flatMap((response) => (response.status === 'fulfilled' ? response.value : []))
+  const why = 'Not all leaders of their schedules report them, as on Apache Kafka. The page of a group has its own.'
+  gaps.set(WHAT, reported.length < schedules.size ? why : null)
+  const outages = await withErrorMessages(
+    client,
+    reported.filter(({ isOutage }) => isOutage),
+  )
+  return new Map([...reported, ...outages].map((retries) => [retries.topic, retries]))
+}
+
+/** The response of a node's HTTP endpoint at `/retries`. */
+export interface NodeRetries {
+  readonly retries: readonly WaitingRetries[]
+}
+
+/**
+ * Adds the messages of the last errors, which nodes do not report. A message stays null if the client may not read
+ * the retry topic, or cannot within three seconds.
+ */
+export async function withErrorMessages(
+  client: Client,
+  all: readonly WaitingRetries[],
+): Promise<readonly WaitingRetries[]> {
+  const signal = AbortSignal.timeout(MESSAGES_MS)
+  const found: WaitingRetries[] = []
+  for (const chunk of toChunks(all, CONCURRENCY))
+    found.push(
+      ...(await Promise.all(chunk.map((retries) => withMessage(client, retries, signal).catch(() => retries)))),
+    )
+  return found
+}
+
+async function withMessage(client: Client, retries: WaitingRetries, signal: AbortSignal): Promise<WaitingRetries> {
+  const { topic, last } = retries
+  if (last === null || last.message !== null || signal.aborted) return retries
+  const assign = [{ topic: scheduleTopic(topic), partition: 0, from: { offset: last.offset }, to: last.offset + 1 }]
+  for await (const { headers } of client.consumer({ assign, until: 'end', maxPartitionBytes: FETCH_BYTES, signal }))
+    return { ...retries, last: { ...last, message: readRetryCause(headers).message } }
+  return retries
+}
