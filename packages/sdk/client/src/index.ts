@@ -63,6 +63,7 @@ export type {
   ScramUser,
   StoredScramCredential,
 } from './admin/scram.ts'
+export type { TopicListing, TopicListOptions } from './admin/authorized.ts'
 export type { ChangeOptions, NewPartitionsOptions, NewTopic, TopicRef } from './admin/topics.ts'
 export { TransactionAdmin } from './admin/transactions.ts'
 export type {

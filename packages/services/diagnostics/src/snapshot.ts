@@ -89,6 +89,8 @@ export interface TopicState {
   readonly readPerSecond: number | null
   /** The topic-level overrides. */
   readonly settings: ReadonlyMap<string, string>
+  /** Whether `settings` is empty because the user may not describe them. */
+  readonly hasHiddenSettings?: boolean
   /** The groups that have read it, sorted. */
   readonly groups: readonly string[]
   /** The worst finding about this topic. */
@@ -128,10 +130,21 @@ export interface GroupState {
   readonly unread: number | null
   /** Its time lag: the age of the oldest unread record, as far as known; 0 if it is caught up. */
   readonly behindMs: number | null
+  /** The parts of its lag, for users who may see only some of its topics. Topics without lag are left out. */
+  readonly lagByTopic?: readonly TopicLag[] | undefined
+  /** Whether it also reads topics that the user may not describe. Its lag is then that of the others. */
+  readonly hasHiddenTopics?: boolean
   /** Why it is behind, in a few words; null if unknown, or if it is not. */
   readonly because: string | null
   /** Its delayed retries, which are no part of its lag. Absent if it uses none, or if they are unknown. */
   readonly retries?: WaitingRetries | undefined
   /** The finding about this group. */
   readonly risk: Finding | null
+}
+
+/** The lag of a group in one topic. */
+export interface TopicLag {
+  readonly topic: string
+  readonly unread: number
+  readonly behindMs: number
 }

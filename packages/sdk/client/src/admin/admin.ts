@@ -6,6 +6,7 @@ import { check } from '../options.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import { type Acl, AclAdmin, decodeOperations } from './acls.ts'
 import { ADMIN } from './arguments.ts'
+import { listTopics, type TopicListing, type TopicListOptions } from './authorized.ts'
 import { BackupAdmin } from './backup-admin.ts'
 import { type ClusterDescription, describeCluster, type DescribeClusterOptions, unregisterBroker } from './brokers.ts'
 import { AdminCalls, type CallOptions } from './calls.ts'
@@ -131,9 +132,9 @@ export class Admin extends BackupAdmin {
   }
 
   /** All topics, including internal ones, sorted by name. */
-  async listTopics(options: CallOptions = {}): Promise<readonly TopicMetadata[]> {
+  async listTopics(options: TopicListOptions = {}): Promise<readonly TopicListing[]> {
     check('admin.listTopics', ADMIN.listTopics, { options })
-    const topics = await this.calls.run(options, ({ cluster, retryPolicy }) => cluster.allTopics(retryPolicy))
+    const topics = await this.calls.run(options, (call) => listTopics(call, options))
     return topics.toSorted((a, b) => (a.name < b.name ? -1 : 1))
   }
 

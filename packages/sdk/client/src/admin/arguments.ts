@@ -9,6 +9,7 @@ import type { DescribeGroupsOptions, GroupListOptions, GroupOffsetsOptions, Memb
 import type { OffsetReset } from './group-lag.ts'
 import type { PartitionMove } from './partitions.ts'
 import type { RecordDeletion } from './records.ts'
+import type { TopicListOptions } from './authorized.ts'
 import type { ChangeOptions, NewPartitionsOptions, NewTopic } from './topics.ts'
 
 const { flag, listOf, numberAtLeast, objectOf, oneOf, optional, orNull, text, recordOf, whole, integerAtLeast } =
@@ -129,7 +130,9 @@ export const ADMIN = {
   reassignAll: namedArguments({ moves: topicMoves, options }),
   reassignments: namedArguments({ topic: optional(text), options }),
   electLeaders: namedArguments({ election: oneOf('preferred', 'unclean'), partitions: optional(partitions), options }),
-  listTopics: namedArguments({ options }),
+  listTopics: namedArguments({
+    options: optional(objectOf<TopicListOptions>(OPTIONS, { ...limits, authorizedOperations: optional(flag) })),
+  }),
   topicPages: namedArguments({ options }),
   describeTopic: namedArguments({ topic: topicRef, options }),
   describeTopics: namedArguments({ topics: topicRefs, options }),
@@ -197,7 +200,12 @@ const members = listOf(
 export const GROUPS = {
   list: namedArguments({
     options: optional(
-      objectOf<GroupListOptions>(OPTIONS, { ...limits, states: optional(texts), types: optional(texts) }),
+      objectOf<GroupListOptions>(OPTIONS, {
+        ...limits,
+        states: optional(texts),
+        types: optional(texts),
+        describableOnly: optional(flag),
+      }),
     ),
   }),
   describe: namedArguments({

@@ -26,6 +26,11 @@ export interface GroupListOptions extends CallOptions {
   readonly states?: readonly string[]
   /** Lists only the groups of one of these types, such as `classic`, `consumer` or `share`. Default: all. */
   readonly types?: readonly string[]
+  /**
+   * Omits the groups that this client may not describe. Brokers list them to a client that may describe the cluster.
+   * Default: false.
+   */
+  readonly describableOnly?: boolean
 }
 
 /** Options of `groups.describe`. */

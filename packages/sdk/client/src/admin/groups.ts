@@ -27,6 +27,7 @@ import { check } from '../options.ts'
 import { byTopic, partitionName, sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
 import { rethrowNeeding } from '../security/authorization-error.ts'
 import { GROUPS } from './arguments.ts'
+import { describableGroups } from './authorized.ts'
 import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
 import { queryCoordinators, describeGroups, describeShareGroups, missingStates } from './describe-groups.ts'
 import type {
@@ -57,14 +58,20 @@ export class GroupAdmin {
   /** The groups of all brokers, sorted by name. */
   async list(options: GroupListOptions = {}): Promise<readonly GroupListing[]> {
     check('admin.groups.list', GROUPS.list, { options })
-    const found = await this.calls.run(options, (call) =>
-      call.retry('list of groups', async () => {
+    const found = await this.calls.run(options, async (call) => {
+      const listed = await call.retry('list of groups', async () => {
         await call.cluster.refreshBrokers()
-        return Promise.all(call.cluster.brokerIds.map((id) => this.listGroupsAt(call, id)))
-      }),
-    )
+        return (await Promise.all(call.cluster.brokerIds.map((id) => this.listGroupsAt(call, id)))).flat()
+      })
+      if (options.describableOnly !== true) return listed
+      const allowed = await describableGroups(
+        call,
+        listed.map(({ groupId }) => groupId),
+      )
+      return listed.filter(({ groupId }) => allowed.has(groupId))
+    })
     // Two brokers can list the same group while its coordinator is moving.
-    const groups = new Map(found.flat().map((group) => [group.groupId, group]))
+    const groups = new Map(found.map((group) => [group.groupId, group]))
     return [...groups.values()]
       .filter(
         ({ state, type }) =>

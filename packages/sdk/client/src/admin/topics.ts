@@ -99,7 +99,7 @@ function toCreatableTopic({ name, partitions, replicationFactor, assignments, co
 /** From this version on a request can have ids without names. */
 const DESCRIBES_BY_ID = 12
 /** From this version on a response can have the authorized operations. */
-const REPORTS_OPERATIONS = 8
+export const REPORTS_OPERATIONS = 8
 
 export function describeTopics(
   call: AdminCall,

@@ -42,7 +42,7 @@ export type Query<T> = (
 /** The coordinator type, with its code in the protocol. */
 const KINDS = { group: 0, 'transactional id': 1 } as const
 /** From this version on one request can have several groups, in another field. */
-const MANY_KEYS = 4
+export const MANY_KEYS = 4
 /** The cached coordinator of a group that was unused for this long may be evicted. */
 const IDLE_MS = 60_000
 

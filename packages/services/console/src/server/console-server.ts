@@ -11,6 +11,7 @@ import { frame } from '../frame/frame.ts'
 import { CHANGES, PAGES } from '../pages/pages.ts'
 import { type Change, type Page, type PageRequest, type PageView, PageError } from '../pages/page.ts'
 import type { Sessions } from '../visitors/sessions.ts'
+import { visibleHistory } from '../visitors/visible.ts'
 import type { Visitor } from '../visitors/visitor.ts'
 import { Assets } from './assets.ts'
 import { readSecret } from './cookies.ts'
@@ -146,12 +147,13 @@ class PageResponder {
     if (watch.snapshot === null) return null
     const leaving = new AbortController()
     request.raw.once('close', () => leaving.abort())
+    const snapshot = await visitor.visibleSnapshot(watch.snapshot)
     return {
       params: request.params as Readonly<Record<string, string>>,
       query: lastOfEach(request.query as Readonly<Record<string, string | readonly string[]>>),
       visitor,
-      snapshot: await visitor.visibleSnapshot(watch.snapshot),
-      history: watch.history,
+      snapshot,
+      history: visibleHistory(watch.history, snapshot),
       cluster,
       programs,
       log,

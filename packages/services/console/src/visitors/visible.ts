@@ -1,60 +1,204 @@
-import { type ClusterSnapshot, type Finding, findingsAbout, type GroupState } from '@millrace/diagnostics'
+// The console reads the cluster once, with its own permissions. This file alone decides what a user sees of that
+// reading: a fact is shown only if the brokers would answer the user's own request for it.
+//
+// | Fact                                             | Request                   | Permission                        |
+// | A topic, its partitions and offsets              | Metadata, ListOffsets     | Describe on the topic             |
+// | Its settings                                     | DescribeConfigs           | DescribeConfigs on the topic      |
+// | A group                                          | DescribeGroups            | Describe on the group             |
+// | Its lag in a topic                               | OffsetFetch               | Describe on both                  |
+// | Its retries with their error message             | Fetch                     | Read on the retry topic           |
+// | Brokers, sizes, traffic, and counts of retries   | DescribeLogDirs, /metrics | Describe on the cluster           |
+import { sum } from '@millrace/base'
+import { type Acl, type Admin, isAuthorizationError } from '@millrace/client'
+import { withoutErrorMessage } from '@millrace/client/internal'
+import {
+  type ClusterSnapshot,
+  diagnoseRetries,
+  type Finding,
+  findingsAbout,
+  type GroupState,
+  type History,
+  rankFindings,
+  type Series,
+  type TopicState,
+} from '@millrace/diagnostics'
+import { listAcls } from '@millrace/http-auth'
+import type { ConnectCluster } from '../connect/connect-watch.ts'
 import { groupsGap } from '../pages/groups/unknown-groups.ts'
 
-/** What a user may see. */
+/** What the brokers allow a user. */
 export interface Permissions {
+  /** The topics and groups that the user may describe. */
   readonly topics: ReadonlySet<string>
   readonly groups: ReadonlySet<string>
-  /** Brokers, clients, changes and ACLs. */
+  /** What else the user may do with each topic. Whatever is missing here is denied. */
+  readonly operations?: ReadonlyMap<string, readonly Acl['operation'][]>
+  /** Whether the user may describe the cluster. */
   readonly seesCluster: boolean
 }
 
-/** The part of a snapshot that these permissions allow. The names in it reveal nothing about the rest. */
+type Resources = Pick<ClusterSnapshot, 'topics' | 'groups'>
+
+/** Asks the brokers with the user's own client. The console evaluates no ACLs itself. */
+export async function readPermissions(admin: Admin): Promise<Permissions> {
+  const [topics, groups, seesCluster] = await Promise.all([
+    admin.listTopics({ authorizedOperations: true }),
+    admin.groups.list({ describableOnly: true }),
+    // Listing ACLs requires Describe on the cluster.
+    listAcls(admin, { resourceType: 'cluster' }).then(() => true, falseIfDenied),
+  ])
+  return {
+    topics: new Set(topics.map(({ name }) => name)),
+    groups: new Set(groups.map(({ groupId }) => groupId)),
+    operations: new Map(topics.map(({ name, authorizedOperations }) => [name, authorizedOperations ?? []])),
+    seesCluster,
+  }
+}
+
+/** The part of a snapshot that these permissions allow. */
 export function visibleTo(snapshot: ClusterSnapshot, permissions: Permissions): ClusterSnapshot {
   const { seesCluster } = permissions
-  const topics = new Map(
-    [...snapshot.topics]
-      .filter(([name]) => permissions.topics.has(name))
-      .map(([name, topic]) => [
-        name,
-        { ...topic, groups: topic.groups.filter((group) => permissions.groups.has(group)) },
-      ]),
-  )
-  const groups = new Map(
-    [...snapshot.groups]
-      .filter(([name]) => permissions.groups.has(name))
-      .map(([name, group]) => [name, visibleGroup(group, permissions)]),
-  )
+  const topics = select(snapshot.topics, permissions.topics, (topic) => visibleTopic(topic, permissions))
+  const groups = select(snapshot.groups, permissions.groups, (group) => visibleGroup(group, permissions, snapshot))
+  const seesSettings = [...topics.values()].some(({ hasHiddenSettings }) => hasHiddenSettings !== true)
   const gap = groupsGap(snapshot)
   const gaps = gap === null ? [] : [{ ...gap, why: 'The console cannot read them.' }]
-  // They name no resource, and say why the console itself leaves something out.
-  const ownAcls = snapshot.findings.filter(({ kind }) => kind === 'acl-missing')
   return {
     ...snapshot,
     brokers: seesCluster ? snapshot.brokers : [],
     backup: seesCluster ? snapshot.backup : undefined,
     topics,
+    topicDefaults: seesSettings ? snapshot.topicDefaults : new Map(),
     groups,
-    // A finding about many topics names some that this user may not see, and must not be missing where it is about visible ones.
-    findings: seesCluster ? snapshot.findings : [...findingsAbout({ topics, groups }), ...ownAcls],
+    findings: visibleFindings(snapshot, { topics, groups }, permissions),
     gaps: seesCluster ? snapshot.gaps : gaps,
   }
 }
 
-/** A finding about a group can name the topic and the record at which it is stuck. */
-function visibleGroup(group: GroupState, { topics, seesCluster }: Permissions): GroupState {
-  const topic = group.risk?.subject?.topic
-  const isNamed = seesCluster || topic === undefined || topics.has(topic)
+/** The series that belong to a visible snapshot. That of a group covers all its topics, so it needs all of them. */
+export function visibleHistory(history: History, { brokers, groups }: ClusterSnapshot): History {
+  const isWhole = (group: string): boolean => groups.has(group) && groups.get(group)?.hasHiddenTopics !== true
+  const only = (series: Series, isVisible: boolean): Series => (isVisible ? series : { ...series, values: [] })
   return {
-    ...group,
-    topics: group.topics.filter((name) => topics.has(name)),
-    risk: isNamed ? group.risk : withoutTopic(group),
+    ...history,
+    offsetLag: (group) => only(history.offsetLag(group), isWhole(group)),
+    timeLag: (group) => only(history.timeLag(group), isWhole(group)),
+    writtenTo: (topic) => only(history.writtenTo(topic), brokers.length > 0),
   }
 }
 
-/** No user has a missing topic among the visible ones, but the users of the group must see its outage. */
-function withoutTopic({ name, risk }: GroupState): Finding | null {
-  if (risk?.kind !== 'topic-missing') return null
+/** Workers do not know the cluster's users, so Describe on their group or on the cluster shows their connectors. */
+export function visibleWorkers(
+  clusters: readonly ConnectCluster[],
+  { topics, groups, seesCluster }: Permissions,
+): readonly ConnectCluster[] {
+  return clusters
+    .filter(({ group }) => seesCluster || (group !== null && groups.has(group)))
+    .map((cluster) => ({
+      ...cluster,
+      connectors: cluster.connectors.map((connector) => ({
+        ...connector,
+        topics: connector.topics.filter((topic) => topics.has(topic)),
+        deadLetters: topics.has(connector.deadLetters ?? '') ? connector.deadLetters : null,
+      })),
+    }))
+}
+
+function visibleTopic(topic: TopicState, permissions: Permissions): TopicState {
+  const { name, risk } = topic
+  const seesSettings = may(permissions, 'describe-configs', name)
+  const hidesRisk = risk !== null && !seesSettings && QUOTES_SETTINGS.has(risk.kind)
+  const described = {
+    ...topic,
+    ...(!seesSettings && { settings: new Map<string, string>(), hasHiddenSettings: true }),
+    groups: topic.groups.filter((group) => permissions.groups.has(group)),
+    risk: hidesRisk ? { ...risk, message: `Topic ${name}: ${risk.brief}.`, fix: null } : risk,
+  }
+  return permissions.seesCluster ? described : withoutSizes(described)
+}
+
+/** These findings have the value of `min.insync.replicas` in their text. */
+const QUOTES_SETTINGS: ReadonlySet<Finding['kind']> = new Set(['writes-refused', 'no-spare-replica'])
+
+function withoutSizes(topic: TopicState): TopicState {
+  const { partitions, risk } = topic
+  return {
+    ...topic,
+    partitions: partitions.map((partition) => ({ ...partition, bytes: null, remote: undefined })),
+    bytesOnDisks: null,
+    writtenPerSecond: null,
+    readPerSecond: null,
+    risk: risk?.kind === 'disk-fills' || risk?.kind === 'uploads-behind' ? null : risk,
+  }
+}
+
+function visibleGroup(whole: GroupState, permissions: Permissions, { takenMs }: ClusterSnapshot): GroupState {
+  const group = { ...withVisibleLag(whole, permissions), retries: visibleRetries(whole, permissions) }
+  const { name, risk, retries } = group
+  if (risk?.kind === 'retries-waiting' && retries !== whole.retries)
+    return { ...group, risk: diagnoseRetries(retries, takenMs) }
+  const topic = risk?.subject?.topic
+  if (risk === null || topic === undefined || permissions.topics.has(topic)) return group
+  if (risk.kind !== 'topic-missing') return { ...group, risk: null }
+  if (permissions.seesCluster) return group
+  // No user has a missing topic among the visible ones, but the users of the group must see its outage.
   const fix = 'See which topic it is, and how to bring it back: millrace doctor'
-  return { ...risk, message: `Group ${name} ${risk.brief}.`, fix, subject: { type: 'group', name } }
+  return { ...group, risk: { ...risk, message: `Group ${name} ${risk.brief}.`, fix, subject: { type: 'group', name } } }
+}
+
+function withVisibleLag(group: GroupState, permissions: Permissions): GroupState {
+  const topics = group.topics.filter((topic) => permissions.topics.has(topic))
+  if (topics.length === group.topics.length) return group
+  const lagByTopic = group.lagByTopic?.filter(({ topic }) => permissions.topics.has(topic))
+  const partial = { ...group, topics, lagByTopic, hasHiddenTopics: true }
+  // The hidden topics add nothing to the figures.
+  if (lagByTopic !== undefined && lagByTopic.length === group.lagByTopic?.length) return partial
+  const known = group.unread === null ? undefined : lagByTopic
+  return {
+    ...partial,
+    unread: known === undefined ? null : sum(known.map(({ unread }) => unread)),
+    behindMs: known === undefined ? null : Math.max(0, ...known.map(({ behindMs }) => behindMs)),
+    because: null,
+    risk: group.risk?.kind === 'group-behind' ? null : group.risk,
+  }
+}
+
+function visibleRetries({ retries }: GroupState, permissions: Permissions): GroupState['retries'] {
+  if (retries === undefined || may(permissions, 'read', retries.topic)) return retries
+  return permissions.seesCluster ? withoutErrorMessage(retries) : undefined
+}
+
+/** A finding can summarize many topics or groups. If one of them is hidden, it is rebuilt from the visible ones. */
+function visibleFindings(whole: ClusterSnapshot, visible: Resources, { seesCluster }: Permissions): readonly Finding[] {
+  const rebuilt = findingsAbout(visible)
+  // A missing ACL of the console names no resource, and says why the console itself leaves something out.
+  if (!seesCluster) return [...rebuilt, ...whole.findings.filter(({ kind }) => kind === 'acl-missing')]
+  const changed = new Set<Finding['kind']>()
+  for (const type of ['topics', 'groups'] as const)
+    for (const { name, risk } of whole[type].values())
+      if (risk !== null && risk.subject?.type !== 'broker' && risk !== visible[type].get(name)?.risk)
+        changed.add(risk.kind)
+  const kept = whole.findings
+    .filter(({ kind }) => !changed.has(kind))
+    .map((finding) => {
+      const { subject, brief } = finding
+      if (subject?.type !== 'broker' || subject.topic === undefined) return finding
+      if (visible.topics.has(subject.topic) || !whole.topics.has(subject.topic)) return finding
+      const message = `Broker ${subject.name}: ${brief}. The details are about a topic that you may not see.`
+      return { ...finding, message, fix: null, subject: { type: subject.type, name: subject.name } }
+    })
+  return rankFindings([...kept, ...rebuilt.filter(({ kind }) => changed.has(kind))])
+}
+
+function may({ operations }: Permissions, operation: Acl['operation'], topic: string): boolean {
+  return operations?.get(topic)?.includes(operation) === true
+}
+
+function select<T>(all: ReadonlyMap<string, T>, names: ReadonlySet<string>, reduce: (state: T) => T): Map<string, T> {
+  return new Map([...all].filter(([name]) => names.has(name)).map(([name, state]) => [name, reduce(state)]))
+}
+
+function falseIfDenied(error: unknown): boolean {
+  if (isAuthorizationError(error)) return false
+  throw error
 }

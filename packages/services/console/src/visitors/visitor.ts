@@ -1,9 +1,9 @@
 import { ErrorCode, MillraceError } from '@millrace/base'
-import { type Client, isAuthorizationError, KafkaError } from '@millrace/client'
+import { type Client, KafkaError } from '@millrace/client'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
-import { listAcls } from '@millrace/http-auth'
 import type { UserRegistry } from '../cluster.ts'
-import { type Permissions, visibleTo } from './visible.ts'
+import type { ConnectCluster } from '../connect/connect-watch.ts'
+import { type Permissions, readPermissions, visibleTo, visibleWorkers } from './visible.ts'
 
 /** How long a permission change may take to apply to lists. The cluster authorizes every access itself. */
 const VALID_MS = 10_000
@@ -57,6 +57,11 @@ export class Visitor {
     if (this.seen?.of !== snapshot || this.seen.by !== by)
       this.seen = { of: snapshot, by, snapshot: visibleTo(snapshot, by) }
     return this.seen.snapshot
+  }
+
+  /** The workers of Kafka Connect that this user may see. */
+  async visibleWorkers(clusters: readonly ConnectCluster[]): Promise<readonly ConnectCluster[]> {
+    return this.name === null ? clusters : visibleWorkers(clusters, await this.currentPermissions())
   }
 
   /** Whether this user may see brokers, clients, changes and ACLs. */
@@ -118,18 +123,7 @@ export class Visitor {
 
   private async readPermissions(): Promise<DatedPermissions> {
     const readMs = Date.now()
-    const { admin } = this.client
-    const [topics, groups, seesCluster] = await Promise.all([
-      admin.listTopics(),
-      admin.groups.list(),
-      listAcls(admin, { resourceType: 'cluster' }).then(() => true, falseIfDenied),
-    ])
-    return {
-      topics: new Set(topics.map(({ name }) => name)),
-      groups: new Set(groups.map(({ groupId }) => groupId)),
-      seesCluster,
-      readMs,
-    }
+    return { ...(await readPermissions(this.client.admin)), readMs }
   }
 }
 
@@ -141,10 +135,4 @@ function later(permissions: DatedPermissions): Promise<DatedPermissions> {
 /** The user was deleted, or has another password. */
 function isAuthenticationFailure(error: unknown): boolean {
   return error instanceof KafkaError && error.code === ErrorCode.SASL_AUTHENTICATION_FAILED
-}
-
-/** Listing ACLs requires Describe on the cluster. */
-function falseIfDenied(error: unknown): boolean {
-  if (isAuthorizationError(error)) return false
-  throw error
 }

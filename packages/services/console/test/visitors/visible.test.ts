@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest'
-import { visibleTo } from '../../src/visitors/visible.ts'
-import { finding, group, snapshot, topic } from '../snapshot.ts'
+import { CHANGES, PAGES } from '../../src/pages/pages.ts'
+import { visibleHistory, visibleTo } from '../../src/visitors/visible.ts'
+import { finding, group, NO_HISTORY, snapshot, topic } from '../snapshot.ts'
+import { FORM_ROUTES, PAGE_ROUTES } from './routes.ts'
 
 const names = ['a', 'b', 'c', 'd', 'secret']
 
@@ -43,4 +45,26 @@ test('nothing that people see names a topic that they may not see', () => {
 test('who may see the cluster sees its findings as they are', () => {
   const rights = { topics: new Set(names), groups: new Set(['billing']), seesCluster: true }
   expect(visibleTo(CLUSTER, rights)).toMatchObject({ findings: CLUSTER.findings, gaps: CLUSTER.gaps })
+})
+
+test('a finding about a broker stays, without the topic that the user may not see', () => {
+  const subject = { type: 'broker', name: '1', topic: 'secret' } as const
+  const filling = finding({ kind: 'disk-fills', message: 'Topic secret grows.', brief: 'full today', subject })
+  const rights = { topics: new Set(['a']), groups: new Set(['billing']), seesCluster: true }
+  const { findings } = visibleTo({ ...CLUSTER, findings: [...CLUSTER.findings, filling] }, rights)
+  expect(findings.map(({ kind }) => kind)).toEqual(['no-leader', 'disk-fills'])
+  expect(JSON.stringify(findings)).not.toContain('secret')
+})
+
+test.each([
+  [['a'], 0],
+  [names, 60],
+])('the history of a group needs all of its topics: %j', (topics, samples) => {
+  const seen = visibleTo(CLUSTER, { topics: new Set(topics), groups: new Set(['billing']), seesCluster: true })
+  expect(visibleHistory(NO_HISTORY, seen).offsetLag('billing').values).toHaveLength(samples)
+})
+
+test('the test with random ACLs knows every route', () => {
+  expect(Object.keys(PAGE_ROUTES).toSorted()).toEqual(PAGES.map(({ path }) => path).toSorted())
+  expect(Object.keys(FORM_ROUTES).toSorted()).toEqual(CHANGES.map(({ path }) => path).toSorted())
 })

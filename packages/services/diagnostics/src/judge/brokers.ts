@@ -101,6 +101,7 @@ function checkDiskForecast(broker: BrokerFacts, growing: TopicGrowth | null, now
       growing === null
         ? FREE_SPACE_FIX
         : `Free up disk space, or lower retention.ms or retention.bytes of ${growing.topic}.`,
+    subject: { type: 'broker', name: String(id), ...(growing !== null && { topic: growing.topic }) },
     dueMs: fullAtMs,
   }
 }

@@ -2,7 +2,7 @@ import { sum } from '@millrace/base'
 import type { CommittedOffset, FirstRecord, GroupListing, ShareOffset } from '@millrace/client'
 import type { WaitingRetries } from '@millrace/client/internal'
 import type { GroupFacts, Position, Timeouts } from '../judge/groups.ts'
-import type { GroupState } from '../snapshot.ts'
+import type { GroupState, TopicLag } from '../snapshot.ts'
 import { Samples } from './samples.ts'
 import type { TopicTracker } from './topic-tracker.ts'
 
@@ -53,6 +53,7 @@ export class GroupTracker {
   private withoutEnd = new Set<string>()
   private unread: number | null = null
   private behindMs: number | null = null
+  private lagByTopic: readonly TopicLag[] = []
   private emptySinceMs: number | null = null
   private hadMembers = false
   /** The unread records at the beginning of the last minutes. */
@@ -120,7 +121,16 @@ export class GroupTracker {
 
   /** Computes the age of the first unread record. */
   updateTimeLag(topics: ReadonlyMap<string, TopicTracker>, atMs: number): void {
-    this.behindMs = this.positions === null ? null : this.computeTimeLag(topics, atMs)
+    const byTopic = Map.groupBy(this.lagging, ({ topic }) => topic)
+    this.lagByTopic = Array.from(byTopic, ([topic, positions]) => ({
+      topic,
+      unread: sum(positions.map(({ unread }) => unread)),
+      behindMs: positions.reduce((oldest, { partition, offset }) => {
+        const writtenMs = topics.get(topic)?.offsetHistory(partition).writtenAt(offset) ?? atMs
+        return Math.max(oldest, atMs - writtenMs)
+      }, 0),
+    }))
+    this.behindMs = this.positions === null ? null : Math.max(0, ...this.lagByTopic.map(({ behindMs }) => behindMs))
     this.behindSamples.add(atMs, this.ofAll(this.behindMs))
   }
 
@@ -136,6 +146,7 @@ export class GroupTracker {
       topics: this.topics(),
       unread: this.ofAll(this.unread),
       behindMs: this.ofAll(this.behindMs),
+      lagByTopic: this.lagByTopic,
       because,
       retries: this.retries,
     }
@@ -182,14 +193,6 @@ export class GroupTracker {
     const stillSinceMs = unread === 0 ? null : since(before?.stillSinceMs ?? null, atMs)
     const search = { committed: committed.offset, hasStayed: before !== null, checkAtMs: before?.checkAtMs ?? 0 }
     return { topic, topicId, isTiered: tracker.isTiered, partition, offset, end, unread, stillSinceMs, ...search }
-  }
-
-  private computeTimeLag(topics: ReadonlyMap<string, TopicTracker>, atMs: number): number {
-    const ages = this.lagging.map(({ topic, partition, offset }) => {
-      const writtenMs = topics.get(topic)?.offsetHistory(partition).writtenAt(offset) ?? atMs
-      return Math.max(0, atMs - writtenMs)
-    })
-    return ages.reduce((oldest, age) => Math.max(oldest, age), 0)
   }
 
   private trend(atMs: number): void {

@@ -23,6 +23,11 @@ export function groupCharts(
   { name, rebalances }: Pick<GroupDetails, 'name' | 'rebalances'>,
   { history, snapshot }: Pick<PageRequest, 'history' | 'snapshot'>,
 ): Markup {
+  if (snapshot.groups.get(name)?.hasHiddenTopics === true)
+    return html`<h2>Consumer lag</h2>
+      <p class="foot">
+        This page omits the topics of the group that you may not describe, and the history, which includes them.
+      </p>`
   const [behind, unread] = [history.timeLag(name), history.offsetLag(name)]
   const [behindMs, count] = [lastValue(behind), lastValue(unread)]
   if (behindMs === null && count === null)

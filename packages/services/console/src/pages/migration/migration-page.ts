@@ -26,9 +26,11 @@ export const migrationPage: Page = {
     const found = copies.filter(nameFilter(query['q'] ?? ''))
     const shown = found.slice(0, parseRowLimit(query))
     const { problems } = state
+    const isPartial = [...snapshot.topics.values()].some(({ hasHiddenSettings }) => hasHiddenSettings === true)
     return {
       title: 'Migration',
       main: html`<h1>${renderHeading(copies)}</h1>
+        ${isPartial && html`<p class="note gap">This page omits the topics on which you lack describe-configs.</p>`}
         ${problems.map((problem) => html`<p class="gap err is">${problem}</p>`)}
         <p class="gap">${fixText(nextStep(state))}</p>
         ${copies.length > 0 && filterForm(query)} ${shown.length > 0 && table(shown)}

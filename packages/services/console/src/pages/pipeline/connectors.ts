@@ -9,17 +9,10 @@ export interface FoundConnector {
 }
 
 /** The connectors that a user may see: those of groups of workers that the cluster shows to this user. */
-export async function connectorsFor({ programs, visitor, snapshot }: PageRequest): Promise<readonly FoundConnector[]> {
+export async function connectorsFor({ programs, visitor }: PageRequest): Promise<readonly FoundConnector[]> {
   await programs.connect.upToDate()
-  const seesAll = await visitor.seesCluster()
-  return programs.connect.clusters
-    .filter(({ group }) => seesAll || (group !== null && snapshot.groups.has(group)))
-    .flatMap((cluster) =>
-      cluster.connectors.map((connector) => ({
-        cluster,
-        connector: seesAll ? connector : visible(connector, snapshot),
-      })),
-    )
+  const clusters = await visitor.visibleWorkers(programs.connect.clusters)
+  return clusters.flatMap((cluster) => cluster.connectors.map((connector) => ({ cluster, connector })))
 }
 
 export const UNKNOWN_CONNECTORS = 'The state of some connectors is unknown.'
@@ -32,16 +25,6 @@ export function knowsAllConnectors({ programs, snapshot }: PageRequest, seesClus
   const seesWorkers =
     seesCluster || [...snapshot.groups.values()].some(({ protocolType }) => protocolType === 'connect')
   return !seesWorkers || programs.connect.gaps.length === 0
-}
-
-/** Without the names of topics that the user may not see. */
-function visible(connector: ConnectorState, { topics }: PageRequest['snapshot']): ConnectorState {
-  const { deadLetters } = connector
-  return {
-    ...connector,
-    topics: connector.topics.filter((topic) => topics.has(topic)),
-    deadLetters: deadLetters !== null && topics.has(deadLetters) ? deadLetters : null,
-  }
 }
 
 /** What the side pane shows: a connector, or one of its tasks. */

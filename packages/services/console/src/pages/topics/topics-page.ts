@@ -6,6 +6,8 @@ import { parseChoice, renderFooter, nameFilter, parseRowLimit } from '../lists.t
 import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
 import { sumRemoteBytes } from '../topic/remote-size.ts'
 
+const HIDDEN = html`<abbr class="soft" title="This requires describe-configs on the topic">hidden</abbr>`
+
 const SHOWN = {
   '': { name: 'All', has: () => true },
   risk: { name: 'At risk', has: ({ risk }: TopicState) => risk !== null },
@@ -124,7 +126,7 @@ function renderTable(topics: readonly TopicState[], { history }: PageRequest): M
             ${hasRemote && html`<td class="r wide">${formatSize(sumRemoteBytes(topic))}</td>`}
             <td class="r">${formatWritten(topic)}</td>
             <td class="wide">${spark(history.writtenTo(topic.name), topic.risk?.severity === 'problem' ? 'e' : '')}</td>
-            <td class="wide">${keptText(topic.settings)}</td>
+            <td class="wide">${topic.hasHiddenSettings === true ? HIDDEN : keptText(topic.settings)}</td>
             <td class="r wide">${countText(topic.groups.length)}</td>
           </tr>`,
       )}

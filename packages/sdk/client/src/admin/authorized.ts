@@ -1,0 +1,64 @@
+// Asks the brokers what this client may do with many topics or groups at once.
+import { ErrorCode } from '@millrace/base'
+import { FindCoordinatorApi, MetadataApi, type MetadataRequest } from '@millrace/protocol'
+import { MANY_KEYS } from '../cluster/coordinators.ts'
+import { listedTopics, type TopicMetadata } from '../cluster/metadata-cache.ts'
+import { inTurns } from '../world.ts'
+import { type Acl, decodeOperations } from './acls.ts'
+import type { AdminCall, CallOptions } from './calls.ts'
+import { metadataRequest, REPORTS_OPERATIONS } from './topics.ts'
+
+/** Options of `admin.listTopics`. */
+export interface TopicListOptions extends CallOptions {
+  /** Also reports what this client may do with each topic. Default: false. */
+  readonly authorizedOperations?: boolean
+}
+
+/** A topic in the result of `admin.listTopics`. */
+export interface TopicListing extends TopicMetadata {
+  /** The operations for which this client is authorized, if they were requested. Null before Kafka 2.3. */
+  readonly authorizedOperations?: readonly Acl['operation'][] | null
+}
+
+const GROUPS_PER_REQUEST = 500
+/** A broker returns these only after it has authorized the lookup. */
+const AUTHORIZED: ReadonlySet<number> = new Set([
+  ErrorCode.NONE,
+  ErrorCode.COORDINATOR_NOT_AVAILABLE,
+  ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
+])
+
+export async function listTopics(call: AdminCall, options: TopicListOptions): Promise<readonly TopicListing[]> {
+  const { cluster, retryPolicy } = call
+  if (options.authorizedOperations !== true) return cluster.allTopics(retryPolicy)
+  const request = (version: number): MetadataRequest => ({
+    ...metadataRequest([]),
+    topics: null,
+    includeTopicAuthorizedOperations: version >= REPORTS_OPERATIONS,
+  })
+  const { topics } = await call.retry('list of topics', () => call.sendToAny(MetadataApi, request))
+  const operations = new Map(topics.map((topic) => [topic.name, decodeOperations(topic.topicAuthorizedOperations)]))
+  const listed = await inTurns(cluster.world, listedTopics(topics, cluster.world.now()))
+  return listed.map((topic) => ({ ...topic, authorizedOperations: operations.get(topic.name) ?? null }))
+}
+
+/**
+ * The groups that this client may describe. Looking up a coordinator needs that permission, and any broker checks it,
+ * even while the coordinator is down.
+ */
+export async function describableGroups(call: AdminCall, groupIds: readonly string[]): Promise<ReadonlySet<string>> {
+  const allowed = new Set<string>()
+  for (let at = 0; at < groupIds.length;) {
+    const keys = groupIds.slice(at, at + GROUPS_PER_REQUEST)
+    const [key = ''] = keys
+    const response = await call.retry('coordinators of groups', () =>
+      call.sendToAny(FindCoordinatorApi, (version) =>
+        version < MANY_KEYS ? { key, keyType: 0, coordinatorKeys: [] } : { key: '', keyType: 0, coordinatorKeys: keys },
+      ),
+    )
+    const results = response.coordinators.length === 0 ? [{ ...response, key }] : response.coordinators
+    for (const result of results) if (AUTHORIZED.has(result.errorCode)) allowed.add(result.key)
+    at += results.length
+  }
+  return allowed
+}
