@@ -325,3 +325,55 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 16m }
       - { expr: *firing, eval_time: 19m, exp_samples: [{ labels: '{alertname="MillraceBackupOld"}', value: 1 }] }
+  - name: retries wait because of an outage; many occasional ones do not count
+    interval: 1m
+    input_series:
+      - { series: 'millrace_retries_waiting_records{instance="n1", group="payments"}', values: 0+50x10 }
+      - { series: 'millrace_retries_outage{instance="n1", group="payments"}', values: 0x4 1x5 }
+      - { series: 'millrace_retries_waiting_records{instance="n1", group="mailer"}', values: 9000x10 }
+      - { series: 'millrace_retries_outage{instance="n1", group="mailer"}', values: 0x10 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 6m }
+      - { expr: *firing, eval_time: 8m, exp_samples: [{ labels: '{alertname="MillraceGroupRetriesWaiting", group="payments"}', value: 1 }] }
+  - name: writes and fsyncs are slow; joining a group may take long
+    interval: 1m
+    input_series:
+      - { series: 'millrace_request_duration_seconds_bucket{instance="n1", api="Produce", le="0.5"}', values: 0+950x15 }
+      - { series: 'millrace_request_duration_seconds_bucket{instance="n1", api="Produce", le="1"}', values: 0+1000x15 }
+      - { series: 'millrace_request_duration_seconds_bucket{instance="n1", api="Produce", le="+Inf"}', values: 0+1000x15 }
+      - { series: 'millrace_request_duration_seconds_bucket{instance="n2", api="Produce", le="0.5"}', values: 0+995x15 }
+      - { series: 'millrace_request_duration_seconds_bucket{instance="n2", api="Produce", le="1"}', values: 0+1000x15 }
+      - { series: 'millrace_request_duration_seconds_bucket{instance="n2", api="Produce", le="+Inf"}', values: 0+1000x15 }
+      - { series: 'millrace_request_duration_seconds_bucket{instance="n2", api="JoinGroup", le="0.5"}', values: 0+0x15 }
+      - { series: 'millrace_request_duration_seconds_bucket{instance="n2", api="JoinGroup", le="1"}', values: 0+1000x15 }
+      - { series: 'millrace_request_duration_seconds_bucket{instance="n2", api="JoinGroup", le="+Inf"}', values: 0+1000x15 }
+      - { series: 'millrace_broker_fsync_seconds_bucket{instance="n1", directory="/a", le="0.1"}', values: 0+800x15 }
+      - { series: 'millrace_broker_fsync_seconds_bucket{instance="n1", directory="/a", le="1"}', values: 0+1000x15 }
+      - { series: 'millrace_broker_fsync_seconds_bucket{instance="n1", directory="/a", le="+Inf"}', values: 0+1000x15 }
+      - { series: 'millrace_broker_fsync_seconds_bucket{instance="n2", directory="/a", le="0.1"}', values: 0+950x15 }
+      - { series: 'millrace_broker_fsync_seconds_bucket{instance="n2", directory="/a", le="1"}', values: 0+1000x15 }
+      - { series: 'millrace_broker_fsync_seconds_bucket{instance="n2", directory="/a", le="+Inf"}', values: 0+1000x15 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m }
+      - expr: *firing
+        eval_time: 13m
+        exp_samples:
+          - { labels: '{alertname="MillraceWritesSlow", instance="n1"}', value: 1 }
+          - { labels: '{alertname="MillraceDiskSlow", instance="n1"}', value: 1 }
+  - name: writes keep being rejected; one burst does not count
+    interval: 1m
+    input_series:
+      - { series: 'millrace_traffic_rejected_batches_total{instance="n1", client_id="shop"}', values: 1+3x15 }
+      - { series: 'millrace_traffic_rejected_batches_total{instance="n1", client_id="mailer"}', values: 1 500x14 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m }
+      - { expr: *firing, eval_time: 13m, exp_samples: [{ labels: '{alertname="MillraceWritesRejected"}', value: 1 }] }
+  - name: the event loop of a broker is saturated; other applications do not count
+    interval: 1m
+    input_series:
+      - { series: 'nodejs_eventloop_utilization{job="a", instance="n1"}', values: 0.97x15 }
+      - { series: 'nodejs_eventloop_utilization{job="b", instance="shop"}', values: 1x15 }
+      - { series: 'millrace_broker_leaders{job="a", instance="n1"}', values: 4x15 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m }
+      - { expr: *firing, eval_time: 11m, exp_samples: [{ labels: '{alertname="MillraceEventLoopBusy", instance="n1"}', value: 1 }] }

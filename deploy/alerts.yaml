@@ -1,6 +1,7 @@
 # Prometheus alerting rules for nodes, consumer groups, replicas and disks. Scrape /metrics on every node: each group is reported by its coordinator,
 # each partition by its leader. The thresholds are starting points; use the group label to exclude groups that are allowed to lag.
 # alerts.test.yaml tests the rules: promtool test rules deploy/alerts.test.yaml
+# Each runbook_url is a path in the manual. docs/operate/monitor.md shows how to turn the paths into links.
 groups:
   - name: millrace-nodes
     rules:
@@ -14,28 +15,32 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} is down"
-          description: "Prometheus cannot scrape it. Restart it, and check its log for why it exited."
+          description: "Prometheus cannot scrape it."
+          runbook_url: docs/operate/runbooks.md#millracenodedown
       - alert: MillraceCertificateEnds
         expr: millrace_certificate_end_timestamp_seconds - time() < 30 * 86400
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "The certificate of {{ $labels.instance }} for {{ $labels.listener }} expires soon"
-          description: "{{ if gt $value 0.0 }}It expires in {{ $value | humanizeDuration }}{{ else }}It has expired{{ end }}. Run millrace security init DIRECTORY on the directory with the cluster's files, copy them to the nodes, and perform a rolling restart. A certificate in its own file is reloaded as soon as you replace the file."
+          description: "{{ if gt $value 0.0 }}It expires in {{ $value | humanizeDuration }}{{ else }}It has expired{{ end }}."
+          runbook_url: docs/operate/runbooks.md#millracecertificateends
       - alert: MillraceCertificateEnded
         expr: millrace_certificate_end_timestamp_seconds - time() < 3 * 86400
         for: 10m
         labels: { severity: critical }
         annotations:
           summary: "The certificate of {{ $labels.instance }} for {{ $labels.listener }} expires within three days, or has expired"
-          description: "New connections fail once it expires. Renew it now: run millrace security init DIRECTORY on the directory with the cluster's files, and perform a rolling restart with the new files."
+          description: "New connections fail once it expires."
+          runbook_url: docs/operate/runbooks.md#millracecertificateended
       - alert: MillraceNoController
         expr: sum by (cluster_name) (millrace_controller_active) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "The cluster has no active controller"
-          description: "Leaders cannot be elected, and topics cannot be changed. Start a majority of the voters."
+          description: "Leaders cannot be elected, and topics cannot be changed."
+          runbook_url: docs/operate/runbooks.md#millracenocontroller
       - alert: MillraceBrokersMissing
         # This also reports nodes that are no longer Prometheus targets, such as a pod that cannot start.
         expr: max by (cluster_name) (millrace_controller_brokers{state="fenced"}) > 0
@@ -43,14 +48,16 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} brokers are not serving clients"
-          description: "They are registered, but down or not ready. millrace cluster describe lists them. Restart them, or remove a lost one: millrace cluster drain ID --remove."
+          description: "They are registered, but down or not ready."
+          runbook_url: docs/operate/runbooks.md#millracebrokersmissing
       - alert: MillraceVotersMissing
         expr: max by (cluster_name) (millrace_controller_voters{state="offline"}) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} controllers are not responding"
-          description: "Without a majority of voters, topics cannot be changed. millrace quorum describe lists them. Restart them, or remove a lost one: millrace quorum remove-controller ID."
+          description: "Without a majority of voters, topics cannot be changed."
+          runbook_url: docs/operate/runbooks.md#millracevotersmissing
   - name: millrace-groups
     rules:
       - alert: MillraceGroupLagGrows
@@ -63,21 +70,24 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The consumer lag of group {{ $labels.group }} is growing"
-          description: "It is {{ $value | humanizeDuration }} behind, and further than ten minutes ago. millrace group lag {{ $labels.group }} shows its partitions."
+          description: "It is {{ $value | humanizeDuration }} behind, and further than ten minutes ago."
+          runbook_url: docs/operate/runbooks.md#millracegrouplaggrows
       - alert: MillraceGroupStopped
         expr: max by (cluster_name, group) (millrace_consumergroup_status{status="STOP"}) == 1
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: "Group {{ $labels.group }} has stopped"
-          description: "It has stopped committing on a partition that has unread records. millrace group lag {{ $labels.group }} shows which."
+          description: "It has stopped committing on a partition that has unread records."
+          runbook_url: docs/operate/runbooks.md#millracegroupstopped
       - alert: MillraceGroupStalled
         expr: max by (cluster_name, group) (millrace_consumergroup_status{status="STALL"}) == 1
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: "Group {{ $labels.group }} is stuck at a record"
-          description: "It keeps committing the same offset although there are unread records. The cause is often a poison record."
+          description: "It keeps committing the same offset although there are unread records."
+          runbook_url: docs/operate/runbooks.md#millracegroupstalled
       - alert: MillraceGroupNearRetention
         # With a retention of less than two hours, fires when half of it has passed.
         expr: >-
@@ -88,20 +98,67 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Group {{ $labels.group }} is about to lose records"
-          description: "Retention deletes an unread record in {{ $value | humanizeDuration }} (0s means that it already has). Raise retention.ms of the topic, or speed up the consumers."
+          description: "Retention deletes an unread record in {{ $value | humanizeDuration }} (0s means that it already has)."
+          runbook_url: docs/operate/runbooks.md#millracegroupnearretention
       - alert: MillraceGroupRebalancesTooOften
         expr: sum by (cluster_name, group) (increase(millrace_consumergroup_rebalances_total[10m])) > 10
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "Group {{ $labels.group }} keeps rebalancing"
-          description: "{{ printf \"%.0f\" $value }} rebalances in ten minutes. millrace group rebalances {{ $labels.group }} shows which members cause them."
+          description: "{{ printf \"%.0f\" $value }} rebalances in ten minutes."
+          runbook_url: docs/operate/runbooks.md#millracegrouprebalancestoooften
       - alert: MillraceGroupRebalancesSlowly
         expr: sum by (cluster_name, group) (increase(millrace_consumergroup_rebalance_seconds_sum[10m])) > 120
         labels: { severity: warning }
         annotations:
           summary: "Group {{ $labels.group }} spends too much time rebalancing"
-          description: "{{ $value | humanizeDuration }} of the last ten minutes. millrace group rebalances {{ $labels.group }} shows the slow rebalances."
+          description: "{{ $value | humanizeDuration }} of the last ten minutes."
+          runbook_url: docs/operate/runbooks.md#millracegrouprebalancesslowly
+      - alert: MillraceGroupRetriesWaiting
+        expr: max by (job, group) (millrace_retries_waiting_records and millrace_retries_outage == 1)
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The handler of group {{ $labels.group }} is failing"
+          description: "{{ $value }} records are waiting for a retry, because consecutive records have failed."
+          runbook_url: docs/operate/runbooks.md#millracegroupretrieswaiting
+  - name: millrace-requests
+    rules:
+      - alert: MillraceWritesSlow
+        expr: histogram_quantile(0.99, rate(millrace_request_duration_seconds_bucket{api="Produce"}[5m])) > 0.5
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Writes to {{ $labels.instance }} are slow"
+          description: "One in a hundred takes more than {{ $value | humanizeDuration }}."
+          runbook_url: docs/operate/runbooks.md#millracewritesslow
+      - alert: MillraceWritesRejected
+        # A single burst, as during a failover, leaves the range before the alert fires.
+        expr: sum by (job, user, client_id, topic, error) (rate(millrace_traffic_rejected_batches_total[5m])) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Writes of {{ $labels.client_id }} to topic {{ $labels.topic }} are rejected"
+          description: "The brokers keep responding with {{ $labels.error }}."
+          runbook_url: docs/operate/runbooks.md#millracewritesrejected
+      - alert: MillraceDiskSlow
+        expr: histogram_quantile(0.9, rate(millrace_broker_fsync_seconds_bucket[5m])) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The disk of {{ $labels.directory }} on {{ $labels.instance }} is slow"
+          description: "One fsync in ten takes more than {{ $value | humanizeDuration }}."
+          runbook_url: docs/operate/runbooks.md#millracediskslow
+      - alert: MillraceEventLoopBusy
+        # Other Node.js applications export the same metric.
+        expr: avg_over_time(nodejs_eventloop_utilization[5m]) > 0.9 and on (job, instance) millrace_broker_leaders
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The event loop of {{ $labels.instance }} is saturated"
+          description: "It is busy {{ $value | humanizePercentage }} of the time."
+          runbook_url: docs/operate/runbooks.md#millraceeventloopbusy
   - name: millrace-replicas
     rules:
       - alert: MillracePartitionsRefuseWrites
@@ -111,6 +168,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} leads partitions that reject acks=all writes"
           description: "{{ $value }} partitions have fewer in-sync replicas than min.insync.replicas."
+          runbook_url: docs/operate/runbooks.md#millracepartitionsrefusewrites
       - alert: MillracePartitionsUnderReplicated
         expr: millrace_broker_under_replicated_partitions > 0
         for: 10m
@@ -118,6 +176,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} leads under-replicated partitions"
           description: "{{ $value }} partitions have replicas that are out of sync."
+          runbook_url: docs/operate/runbooks.md#millracepartitionsunderreplicated
       - alert: MillracePartitionsWithoutLeader
         # Every broker reports the same number, so one alert is enough.
         expr: max by (cluster_name) (millrace_cluster_leaderless_partitions) > 0
@@ -125,7 +184,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $value }} partitions have no leader"
-          description: "They cannot be written or read. The active controller logs which nodes or log directories they are waiting for."
+          description: "They cannot be written or read."
+          runbook_url: docs/operate/runbooks.md#millracepartitionswithoutleader
       - alert: MillraceTransactionStaysOpen
         # Longer than transaction.max.timeout.ms plus the time to abort it.
         expr: millrace_broker_oldest_transaction_seconds > 1000
@@ -133,7 +193,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot complete a transaction"
-          description: "It has been open for {{ $value | humanizeDuration }} and blocks read_committed consumers. millrace transaction list --open-for PT15M shows its transactional ID."
+          description: "It has been open for {{ $value | humanizeDuration }} and blocks read_committed consumers."
+          runbook_url: docs/operate/runbooks.md#millracetransactionstaysopen
       - alert: MillraceReplicasDamaged
         # Corrupt replicas are replaced within seconds, so a gauge would miss them. A node often finds them during startup, before the first scrape,
         # where increase() misses them. For an hour after a start, the whole counter is therefore used. A start shows as a minute without a scrape, so scrape at
@@ -145,7 +206,8 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has found corrupt or missing logs"
-          description: "{{ printf \"%.0f\" $value }} in the last hour. The node's log has the details. Check the disk, which is likely to fail again."
+          description: "{{ printf \"%.0f\" $value }} in the last hour."
+          runbook_url: docs/operate/runbooks.md#millracereplicasdamaged
       - alert: MillraceNodeStalls
         # A node whose event loop is blocked for too long loses partition leadership.
         expr: rate(millrace_broker_stalled_seconds_total[5m]) > 0.1
@@ -153,7 +215,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The event loop of {{ $labels.instance }} is blocked"
-          description: "{{ $value | humanizePercentage }} of the time. The machine is short of CPU or memory."
+          description: "{{ $value | humanizePercentage }} of the time."
+          runbook_url: docs/operate/runbooks.md#millracenodestalls
   - name: millrace-disks
     rules:
       - alert: MillraceDiskOffline
@@ -161,46 +224,53 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Log directory {{ $labels.directory }} on {{ $labels.instance }} is offline"
-          description: "It could not be read or written. Repair the disk and restart the node, or remove the directory from log.dirs."
+          description: "It could not be read or written."
+          runbook_url: docs/operate/runbooks.md#millracediskoffline
       - alert: MillraceDiskFull
         expr: millrace_broker_directory_state{state="full"} == 1
         labels: { severity: critical }
         annotations:
           summary: "Log directory {{ $labels.directory }} on {{ $labels.instance }} is full"
-          description: "It accepts no records. Free up space, or lower retention.ms or retention.bytes of large topics."
+          description: "It accepts no records."
+          runbook_url: docs/operate/runbooks.md#millracediskfull
       - alert: MillraceDiskStalled
         expr: millrace_broker_directory_state{state="stalled"} == 1
         labels: { severity: critical }
         annotations:
           summary: "The disk of {{ $labels.directory }} on {{ $labels.instance }} is not responding"
-          description: "Other in-sync replicas lead its partitions until it responds again. Check the disk and its mount."
+          description: "Other in-sync replicas lead its partitions until it responds again."
+          runbook_url: docs/operate/runbooks.md#millracediskstalled
       - alert: MillraceMetadataDiskStalled
         expr: millrace_controller_disk_stalled == 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "The disk of the metadata log on {{ $labels.instance }} is slow, hung or full"
-          description: "The node becomes the active controller only if no other voter can. Check the disk and its mount."
+          description: "The node becomes the active controller only if no other voter can."
+          runbook_url: docs/operate/runbooks.md#millracemetadatadiskstalled
       - alert: MillraceBrokerIsolated
         expr: millrace_broker_isolated == 1
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} cannot reach a controller and redirects clients to other brokers"
-          description: "Check the network between the nodes, and that the other nodes are running."
+          description: "Other replicas take over its partitions."
+          runbook_url: docs/operate/runbooks.md#millracebrokerisolated
       - alert: MillraceClocksDisagree
         expr: millrace_cluster_wrong_clocks > 0
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} sees clocks in the cluster that differ by more than a minute"
-          description: "The log of the broker names the nodes. Synchronize their clocks with NTP. Retention may be late until then."
+          description: "Retention may be late until they agree."
+          runbook_url: docs/operate/runbooks.md#millraceclocksdisagree
       - alert: MillraceClockJumped
         expr: millrace_broker_clock_uncertainty_seconds > 3600
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "The time of {{ $labels.instance }} changed by more than an hour, and no other broker confirms it"
-          description: "This is expected after the whole cluster was down. If the date is wrong, correct it within an hour, before retention uses it."
+          description: "Retention uses the new time after an hour."
+          runbook_url: docs/operate/runbooks.md#millraceclockjumped
       - alert: MillraceDiskFillsUp
         # Little space is left, or the trend of the last six hours fills the disk within four.
         expr: >-
@@ -212,20 +282,23 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The disk of {{ $labels.directory }} on {{ $labels.instance }} is filling up"
-          description: "{{ $value | humanize1024 }}B are left. Free up space, or lower retention.ms or retention.bytes of large topics."
+          description: "{{ $value | humanize1024 }}B are left."
+          runbook_url: docs/operate/runbooks.md#millracediskfillsup
       - alert: MillraceCompactionStands
         expr: millrace_broker_compaction_waiting_seconds > 3600
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: "Compaction in {{ $labels.directory }} on {{ $labels.instance }} is behind"
-          description: "A log has been due for {{ $value | humanizeDuration }}. Check the node's log for failures. If there are none, raise log.cleaner.io.max.bytes.per.second."
+          description: "A log has been due for {{ $value | humanizeDuration }}."
+          runbook_url: docs/operate/runbooks.md#millracecompactionstands
       - alert: MillraceCompactionFails
         expr: increase(millrace_broker_compaction_failures_total[1h]) > 0
         labels: { severity: warning }
         annotations:
           summary: "Compaction in {{ $labels.directory }} on {{ $labels.instance }} is failing"
-          description: "{{ printf \"%.0f\" $value }} failures in the last hour. The node's log has the details."
+          description: "{{ printf \"%.0f\" $value }} failures in the last hour."
+          runbook_url: docs/operate/runbooks.md#millracecompactionfails
   - name: millrace-scheduler
     rules:
       - alert: MillraceScheduledRecordsOverdue
@@ -234,14 +307,16 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Scheduled records of topic {{ $labels.topic }} are overdue"
-          description: "The first has been due for {{ $value | humanizeDuration }}. /readyz of {{ $labels.instance }} has the last error. If it has none, check scheduler.enable of the topic."
+          description: "The first has been due for {{ $value | humanizeDuration }}."
+          runbook_url: docs/operate/runbooks.md#millracescheduledrecordsoverdue
       - alert: MillraceScheduleNotLoaded
         expr: millrace_scheduler_loaded == 0
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "The schedule of topic {{ $labels.topic }} is not loaded"
-          description: "{{ $labels.instance }} delivers none of its records until it has read the schedule topic. Check the node's /readyz and log."
+          description: "{{ $labels.instance }} delivers none of its records until it has read the schedule topic."
+          runbook_url: docs/operate/runbooks.md#millraceschedulenotloaded
   - name: millrace-tiered-storage
     rules:
       - alert: MillraceUploadsBehind
@@ -250,32 +325,37 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Uploads of topic {{ $labels.topic }} on {{ $labels.instance }} are behind"
-          description: "A segment has waited for {{ $value | humanizeDuration }}, and stays on disk. Check the node's log for errors of the bucket, then open transactions and remote.log.manager.copy.max.bytes.per.second."
+          description: "A segment has waited for {{ $value | humanizeDuration }}, and stays on disk."
+          runbook_url: docs/operate/runbooks.md#millraceuploadsbehind
       - alert: MillraceBucketRequestsFail
         expr: rate(millrace_tiered_request_failures_total[5m]) / rate(millrace_tiered_requests_total[5m]) > 0.1
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "Requests of {{ $labels.instance }} to the bucket are failing"
-          description: "{{ $value | humanizePercentage }} of the {{ $labels.operation }} requests fail. Check the network, the credentials and the bucket's permissions."
+          description: "{{ $value | humanizePercentage }} of the {{ $labels.operation }} requests fail."
+          runbook_url: docs/operate/runbooks.md#millracebucketrequestsfail
       - alert: MillraceBucketNotOwned
         expr: millrace_tiered_ownership{state!="owned"} == 1
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} does not write to the bucket"
-          description: "Its ownership is {{ $labels.state }}. The node's /readyz and log have the reason."
+          description: "Its ownership is {{ $labels.state }}."
+          runbook_url: docs/operate/runbooks.md#millracebucketnotowned
       - alert: MillraceClusterSnapshotOld
         expr: millrace_tiered_snapshot_age_seconds > 3600
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "The cluster's snapshot in the bucket is old"
-          description: "A restore would lack the topics and group offsets of the last {{ $value | humanizeDuration }}. Check the log of {{ $labels.instance }}."
+          description: "A restore would lack the topics and group offsets of the last {{ $value | humanizeDuration }}."
+          runbook_url: docs/operate/runbooks.md#millraceclustersnapshotold
       - alert: MillraceBackupOld
         expr: max by (job) (millrace_backup_age_seconds > millrace_backup_interval_seconds + 900)
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "The newest restore point of {{ $labels.job }} is old"
-          description: "A restore would lose the last {{ $value | humanizeDuration }}. Run millrace doctor, which has the last failure."
+          description: "A restore would lose the last {{ $value | humanizeDuration }}."
+          runbook_url: docs/operate/runbooks.md#millracebackupold

@@ -3,7 +3,7 @@ import { parser } from '@prometheus-io/lezer-promql'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { parse } from 'yaml'
 import { createTestCluster } from '../src/index.ts'
-import { panels, queryOf } from './dashboard.ts'
+import { causeFailures, panels, queryOf } from './dashboard.ts'
 import { eventually } from './eventually.ts'
 import { parseExposition, type Sample } from './exposition.ts'
 import { LONG_SESSION, retryingKafka } from './retrying-kafka.ts'
@@ -16,7 +16,10 @@ interface Rule {
   readonly annotations: Readonly<Record<string, string>>
 }
 
-const file = parse(readFileSync(new URL('../../../../deploy/alerts.yaml', import.meta.url), 'utf8')) as {
+const RUNBOOKS = 'docs/operate/runbooks.md'
+const readFile = (path: string): string => readFileSync(new URL(`../../../../${path}`, import.meta.url), 'utf8')
+
+const file = parse(readFile('deploy/alerts.yaml')) as {
   readonly groups: readonly { readonly name: string; readonly rules: readonly Rule[] }[]
 }
 const rules = file.groups.flatMap((group) => group.rules)
@@ -37,6 +40,8 @@ const LATE_METRICS = [
   'kafka_consumergroup_group_max_lag_seconds',
   'millrace_tiered_snapshot_age_seconds',
   'millrace_scheduler_overdue_seconds',
+  'millrace_retries_waiting_records',
+  'nodejs_gc_duration_seconds_sum',
   // It is missing while the coordinator loads, which the scheduler causes.
   'millrace_broker_open_transactions',
 ]
@@ -53,6 +58,7 @@ async function scraped(): Promise<Sample[]> {
   const producer = cluster.client.producer()
   for (let at = 0; at < 3; at++) await producer.send({ topic: 't', partition: 0, value: 'v' })
   await producer.send({ topic: 't', value: 'later', deliverAfter: '1h' })
+  await causeFailures(cluster)
 
   const consumer = retryingKafka(cluster).consumer({ groupId: 'g', ...LONG_SESSION })
   await consumer.connect()
@@ -81,6 +87,12 @@ beforeAll(async () => {
   labels.set('millrace_certificate_end_timestamp_seconds', new Set(['listener', ...TARGET]))
   // The alerts themselves, with the labels of what they are about.
   labels.set('ALERTS', new Set(['alertname', ...TARGET]))
+})
+
+it("the table of Kafka's JMX metrics names only metrics that nodes export", () => {
+  const names = readFile('docs/operate/monitor.md').match(/(?<=`)(?:millrace|kafka|nodejs|process)_\w+/g) ?? []
+  expect(names.length).toBeGreaterThan(20)
+  expect(names.filter((name) => !labels.has(name))).toEqual([])
 })
 
 describe('the dashboard', () => {
@@ -124,8 +136,18 @@ describe('the alert rules', () => {
       expect(partsOf(expr, 'VectorSelector')).not.toEqual([])
       expect(['warning', 'critical']).toContain(labels['severity'])
       expect(pause).toMatch(/^\d+[smh]$/)
-      expect(Object.keys(annotations)).toEqual(['summary', 'description'])
+      expect(Object.keys(annotations)).toEqual(['summary', 'description', 'runbook_url'])
     }
+  })
+
+  it('each link to their own runbook, which says what they mean, how to confirm it and what to do', () => {
+    const runbooks = readFile(RUNBOOKS).split('\n### ').slice(1)
+    expect(runbooks.map((text) => text.split('\n')[0] ?? '').toSorted()).toEqual(
+      rules.map(({ alert }) => alert).toSorted(),
+    )
+    for (const text of runbooks) expect(text).toMatch(/^\w+\n\n.+\n\n- \*\*Confirm:\*\* .+\n- \*\*Fix:\*\* .+/)
+    for (const { alert, annotations } of rules)
+      expect(annotations['runbook_url']).toBe(`${RUNBOOKS}#${alert.toLowerCase()}`)
   })
 
   it('cover every problem of groups: growing lag, stopped members, lost records and repeated rebalances', () => {

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createTestCluster, freePorts, type TestCluster } from '../src/index.ts'
-import { panels, queryOf } from './dashboard.ts'
+import { causeFailures, panels, queryOf } from './dashboard.ts'
 
 const DEPLOY = fileURLToPath(new URL('../../../../deploy/', import.meta.url))
 const isMissing = (program: string): boolean => spawnSync(program, ['--version']).error !== undefined
@@ -44,6 +44,7 @@ describe.skipIf(isMissing('prometheus'))('the dashboard with Prometheus', () => 
     })
     await cluster.client.producer().send({ topic: 't', value: 'v' })
     await cluster.client.admin.groups.alterOffsets('late', [{ topic: 't', partition: 0, offset: 0 }])
+    await causeFailures(cluster)
     const [port] = await freePorts(1)
     url = `http://127.0.0.1:${port}`
     const targets = cluster.http.map((each) => new URL(each).host)
