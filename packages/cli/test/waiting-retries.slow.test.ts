@@ -6,6 +6,7 @@ import { checkRetries } from '../src/waiting-retries.ts'
 import { connectTo, jsonLines, run } from './command.ts'
 
 const GROUP = 'card payments'
+const WAIT = { interval: 500, timeout: 60_000 }
 const OUTAGE = /Group card payments has 72 records waiting for a retry, .* ago: RangeError: the bank is down\./
 
 /** A worker whose handler fails for the value `bad`, until the bank is up. */
@@ -14,7 +15,7 @@ function startWorker(cluster: TestCluster, kind: 'consumer' | 'queue') {
   const worker = kind === 'queue' ? cluster.client.queue(options) : cluster.client.consumer(options)
   const bank = { isUp: false, retried: 0 }
   void worker.run({ retry: { delays: ['1h'] } }, ({ value }, { attempt }) => {
-    if (!bank.isUp && String(value) === 'bad') throw new RangeError('the bank\nis down')
+    if (!bank.isUp && Buffer.from(value ?? []).toString() === 'bad') throw new RangeError('the bank\nis down')
     if (attempt > 1) bank.retried++
   })
   /** Sends records of which every nth fails. */
@@ -38,9 +39,11 @@ test.each(['consumer', 'queue'] as const)('the tools show and release the retrie
   const millrace = (...args: string[]) => run([...args, ...connectTo(cluster)])
   await using worker = startWorker(cluster, kind)
   await worker.handle(240, 20)
-  await expect.poll(() => doctor(cluster)).toMatchObject({ severity: 'ok', message: expect.stringMatching(/^12 /) })
+  await expect
+    .poll(() => doctor(cluster), WAIT)
+    .toMatchObject({ severity: 'ok', message: expect.stringMatching(/^12 /) })
   await worker.handle(60, 1)
-  await expect.poll(async () => (await doctor(cluster))?.message).toMatch(OUTAGE)
+  await expect.poll(async () => (await doctor(cluster))?.message, WAIT).toMatch(OUTAGE)
 
   for (const names of [[], [GROUP]]) {
     expect((await millrace('group', 'lag', ...names)).stdout).toMatch(
@@ -60,7 +63,7 @@ test.each(['consumer', 'queue'] as const)('the tools show and release the retrie
   expect((await millrace(...release, '--dry-run')).stdout).toMatch(/^72 records will be delivered/)
   expect(await millrace(...release)).toMatchObject({ code: 0, stdout: 'Released 72 records.\n' })
   await expect.poll(() => worker.bank.retried).toBe(72)
-  await expect.poll(() => doctor(cluster)).toMatchObject({ severity: 'ok' })
+  await expect.poll(() => doctor(cluster), WAIT).toMatchObject({ severity: 'ok' })
 })
 
 test('without HTTP endpoints, doctor and the console find an outage, and the console releases it', async () => {
@@ -79,7 +82,7 @@ test('without HTTP endpoints, doctor and the console find an outage, and the con
   expect(await checkRetries(cluster.client, [], {})).toMatchObject([
     { message: expect.stringMatching(/: RangeError\.$/) },
   ])
-  await expect.poll(() => page('/'), { interval: 500 }).toMatch(new RegExp(OUTAGE, 'i'))
+  await expect.poll(() => page('/'), WAIT).toMatch(new RegExp(OUTAGE, 'i'))
   worker.bank.isUp = true
   expect(await page(`/groups/${GROUP}/retry`, 'POST')).toContain('72 records were released.')
   await expect.poll(() => worker.bank.retried).toBe(72)

@@ -16,7 +16,7 @@ function retry(origin: { partition: number; offset: number }, timestamp: number,
 }
 
 test.each(SEEDS)('an outage is found within a minute, and occasional failures never are (seed %i)', (seed) => {
-  const draw = new Draw(new SeededRandom(seed))
+  const draw = new Draw(new SeededRandom(String(seed)))
   const failures = new RecentFailures(retryTopic(GROUP))
   const ends = Array.from({ length: draw.pick([1, 3, 50]) }, () => 0)
   const [perSecond, delayMs, step] = [draw.pick([5, 40]), draw.pick([1_000, 3_600_000]), draw.between(1, 2)]

@@ -29,7 +29,9 @@ async function measured(topic: string): Promise<Record<string, number>> {
   for (const { descriptor, dataPoints } of scopeMetrics.flatMap((scope) => scope.metrics))
     for (const { attributes, value } of dataPoints) {
       if ((attributes['messaging.destination.name'] ?? attributes['messaging.client.id']) !== topic) continue
-      expect(`${String(attributes['server.address'])}:${String(attributes['server.port'])}`).toBe(cluster.bootstrap[0])
+      expect(`${String(attributes['server.address'])}:${String(attributes['server.port'])}`).toBe(
+        connection.bootstrap[0],
+      )
       const name = `${descriptor.name} ${(attributes['error.type'] as string | undefined) ?? ''}`.trim()
       counts[name] = typeof value === 'number' ? value : value.count
     }

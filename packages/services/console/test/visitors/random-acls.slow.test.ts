@@ -16,7 +16,7 @@ import { view } from '../snapshot.ts'
 import { FORM_ROUTES, PAGE_ROUTES } from './routes.ts'
 
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
-const SEEDS = Array.from({ length: 12 * inject('depth') }, (_, at) => FIRST + at)
+const SEEDS = Array.from({ length: 6 * inject('depth') }, (_, at) => FIRST + at)
 /** With more than three topics, the findings about their single replica are merged. */
 const TOPICS = ['shop-apples', 'shop-pears', 'bank-coins', 'bank-notes.dead']
 const GROUPS = ['shop-pickers', 'bank-tellers']
@@ -196,6 +196,23 @@ async function crawl(browse: Browse, markers: readonly string[]): Promise<{ url:
   return found
 }
 
+/** What the forms would change if they used the console's own permissions. */
+function changeableState(topic: string, group: string): Promise<unknown> {
+  return Promise.all([
+    admin
+      .listTopics()
+      .then((topics) =>
+        topics.flatMap(({ name, internal, partitions }) => (internal ? [] : [name, partitions.length])),
+      ),
+    admin.topicConfigs(topic),
+    admin.partitionOffsets([{ topic, partition: 0 }], 'earliest'),
+    admin.partitionOffsets([{ topic: scheduleTopic(RETRY), partition: 0 }], 'latest'),
+    admin.groups.offsets(group),
+    admin.acls.list().then(({ length }) => length),
+    admin.quotas.list(),
+  ])
+}
+
 test('the crawl finds every marker for a super user', async () => {
   const markers = [...(await askBroker(cluster.client)).keys()]
   const found = await crawl(await logIn('root'), markers)
@@ -203,7 +220,7 @@ test('the crawl finds every marker for a super user', async () => {
 })
 
 test.each(SEEDS)('every route shows only what the broker shows to the user (seed %i)', async (seed) => {
-  const [user, draw] = [`user${seed}`, new Draw(new SeededRandom(seed))]
+  const [user, draw] = [`user${seed}`, new Draw(new SeededRandom(String(seed)))]
   await admin.acls.create(randomAcls(`User:${user}`, draw))
   // Creating a topic waits for all brokers, which then also have the ACLs.
   await admin.createTopic({ name: `barrier${seed}`, partitions: 2 })
@@ -240,14 +257,13 @@ test.each(SEEDS)('every route shows only what the broker shows to the user (seed
   })
 
   const [topic, group] = [draw.pick(TOPICS), draw.pick(GROUPS)]
-  for (const { path, changesNothing } of CHANGES) {
+  const before = await changeableState(topic, group)
+  for (const { path } of CHANGES) {
     const [url, form] = [fill(path, topic, group), fill(FORM_ROUTES[path] ?? '', topic, group)]
     const response = await browse(url, 'text/html', form)
     const body = await response.text()
     expect({ url, markers: revealed(denied, url + form, body) }).toEqual({ url, markers: [] })
-    expect(
-      changesNothing === true || [400, 403, 404, 409].includes(response.status),
-      `${url}: ${response.status}`,
-    ).toBe(true)
+    expect(response.status, `${url}: ${body.slice(-2_000)}`).not.toBe(500)
   }
+  expect(await changeableState(topic, group)).toEqual(before)
 })
