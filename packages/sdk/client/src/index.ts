@@ -63,8 +63,8 @@ export type {
   ScramUser,
   StoredScramCredential,
 } from './admin/scram.ts'
-export type { TopicListing, TopicListOptions } from './admin/authorized.ts'
-export type { ChangeOptions, NewPartitionsOptions, NewTopic, TopicRef } from './admin/topics.ts'
+export type { TopicListing } from './admin/authorized.ts'
+export type { ChangeOptions, NewPartitionsOptions, NewTopic, TopicListOptions, TopicRef } from './admin/topics.ts'
 export { TransactionAdmin } from './admin/transactions.ts'
 export type {
   PartitionTransaction,

@@ -6,7 +6,7 @@ import { check } from '../options.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import { type Acl, AclAdmin, decodeOperations } from './acls.ts'
 import { ADMIN } from './arguments.ts'
-import { listTopics, type TopicListing, type TopicListOptions } from './authorized.ts'
+import { listTopics, type TopicListing } from './authorized.ts'
 import { BackupAdmin } from './backup-admin.ts'
 import { type ClusterDescription, describeCluster, type DescribeClusterOptions, unregisterBroker } from './brokers.ts'
 import { AdminCalls, type CallOptions } from './calls.ts'
@@ -50,6 +50,7 @@ import {
   describeTopics,
   type NewPartitionsOptions,
   type NewTopic,
+  type TopicListOptions,
   topicOperations,
   type TopicRef,
 } from './topics.ts'

@@ -9,8 +9,7 @@ import type { DescribeGroupsOptions, GroupListOptions, GroupOffsetsOptions, Memb
 import type { OffsetReset } from './group-lag.ts'
 import type { PartitionMove } from './partitions.ts'
 import type { RecordDeletion } from './records.ts'
-import type { TopicListOptions } from './authorized.ts'
-import type { ChangeOptions, NewPartitionsOptions, NewTopic } from './topics.ts'
+import type { ChangeOptions, NewPartitionsOptions, NewTopic, TopicListOptions } from './topics.ts'
 
 const { flag, listOf, numberAtLeast, objectOf, oneOf, optional, orNull, text, recordOf, whole, integerAtLeast } =
   argument

@@ -5,14 +5,9 @@ import { MANY_KEYS } from '../cluster/coordinators.ts'
 import { listedTopics, type TopicMetadata } from '../cluster/metadata-cache.ts'
 import { inTurns } from '../world.ts'
 import { type Acl, decodeOperations } from './acls.ts'
-import type { AdminCall, CallOptions } from './calls.ts'
-import { metadataRequest, REPORTS_OPERATIONS } from './topics.ts'
-
-/** Options of `admin.listTopics`. */
-export interface TopicListOptions extends CallOptions {
-  /** Also reports what this client may do with each topic. Default: false. */
-  readonly authorizedOperations?: boolean
-}
+import type { AdminCall } from './calls.ts'
+import type { GroupListing } from './group-descriptions.ts'
+import { metadataRequest, REPORTS_OPERATIONS, type TopicListOptions } from './topics.ts'
 
 /** A topic in the result of `admin.listTopics`. */
 export interface TopicListing extends TopicMetadata {
@@ -46,10 +41,10 @@ export async function listTopics(call: AdminCall, options: TopicListOptions): Pr
  * The groups that this client may describe. Looking up a coordinator needs that permission, and any broker checks it,
  * even while the coordinator is down.
  */
-export async function describableGroups(call: AdminCall, groupIds: readonly string[]): Promise<ReadonlySet<string>> {
+export async function describableGroups(call: AdminCall, groups: readonly GroupListing[]): Promise<GroupListing[]> {
   const allowed = new Set<string>()
-  for (let at = 0; at < groupIds.length;) {
-    const keys = groupIds.slice(at, at + GROUPS_PER_REQUEST)
+  for (let at = 0; at < groups.length;) {
+    const keys = groups.slice(at, at + GROUPS_PER_REQUEST).map(({ groupId }) => groupId)
     const [key = ''] = keys
     const response = await call.retry('coordinators of groups', () =>
       call.sendToAny(FindCoordinatorApi, (version) =>
@@ -60,5 +55,5 @@ export async function describableGroups(call: AdminCall, groupIds: readonly stri
     for (const result of results) if (AUTHORIZED.has(result.errorCode)) allowed.add(result.key)
     at += results.length
   }
-  return allowed
+  return groups.filter(({ groupId }) => allowed.has(groupId))
 }

@@ -63,12 +63,7 @@ export class GroupAdmin {
         await call.cluster.refreshBrokers()
         return (await Promise.all(call.cluster.brokerIds.map((id) => this.listGroupsAt(call, id)))).flat()
       })
-      if (options.describableOnly !== true) return listed
-      const allowed = await describableGroups(
-        call,
-        listed.map(({ groupId }) => groupId),
-      )
-      return listed.filter(({ groupId }) => allowed.has(groupId))
+      return options.describableOnly === true ? describableGroups(call, listed) : listed
     })
     // Two brokers can list the same group while its coordinator is moving.
     const groups = new Map(found.map((group) => [group.groupId, group]))

@@ -96,6 +96,12 @@ function toCreatableTopic({ name, partitions, replicationFactor, assignments, co
   }
 }
 
+/** Options of `admin.listTopics`. */
+export interface TopicListOptions extends CallOptions {
+  /** Also reports what this client may do with each topic. Default: false. */
+  readonly authorizedOperations?: boolean
+}
+
 /** From this version on a request can have ids without names. */
 const DESCRIBES_BY_ID = 12
 /** From this version on a response can have the authorized operations. */

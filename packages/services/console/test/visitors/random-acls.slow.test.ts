@@ -135,7 +135,7 @@ async function askBroker(client: Client): Promise<ReadonlyMap<string, boolean>> 
   const answers = new Map([
     ['vault-locked', readsRetries],
     ['RangeError', readsRetries || seesCluster],
-    ['"totalBytes"', seesCluster],
+    ['"freeBytes"', seesCluster],
     [RETRY, seesCluster || (await isAllowed(client.admin.describeTopic(RETRY)))],
   ])
   for (const group of GROUPS) answers.set(group, await isAllowed(client.admin.groups.offsets(group)))
@@ -231,7 +231,7 @@ test.each(SEEDS)('every route shows only what the broker shows to the user (seed
   const browse = await logIn(user)
 
   // The broker itself names resources in the ACLs.
-  const seesCluster = allowed('"totalBytes"')
+  const seesCluster = allowed('"freeBytes"')
   const isNamedByBroker = ({ url, marker }: { url: string; marker: string }): boolean =>
     seesCluster && url.startsWith('/access') && [...TOPICS, ...GROUPS].includes(marker)
   expect((await crawl(browse, denied)).filter((found) => !isNamedByBroker(found))).toEqual([])
