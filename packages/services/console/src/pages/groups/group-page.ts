@@ -1,5 +1,5 @@
 import { commandText, pluralize, html, type Markup } from '@millrace/base'
-import type { GroupState } from '@millrace/diagnostics'
+import { diagnoseRetries, type GroupState } from '@millrace/diagnostics'
 import { changePanel } from '../change-panel.ts'
 import { buildUrl, type Page, type PageRequest, type PageView, PageError } from '../page.ts'
 import { offsetsDigest } from './group-changes.ts'
@@ -63,17 +63,15 @@ export function buildView(
 ): PageView {
   const { nowMs, query } = request
   const { name, share } = group
-  const diagnosis = findDiagnosis(request, name)
+  const diagnosis = findDiagnosis(request, group)
   const stuck = findStuck(group, diagnosis)
   return {
     title: name,
     path: html`<a href="/groups">Consumer groups</a> / ${name}`,
     main: html`<section class="say">
         <h1>${headline(group, diagnosis)}</h1>
-        <p>
-          ${renderExplanation(group, diagnosis, nowMs)}
-          ${group.isShare && 'This is a share group: its members take single records as jobs from a queue.'}
-        </p>
+        <p>${renderExplanation(group, diagnosis, nowMs)}</p>
+        ${group.isShare && html`<p>This is a share group: its members take single records as jobs from a queue.</p>`}
         ${renderBar(group, stuck)}
       </section>
       ${query['change'] === 'delete' && html`<div class="gap">${deletePanel(group, request)}</div>`}
@@ -96,9 +94,12 @@ export function buildView(
   }
 }
 
-function findDiagnosis({ snapshot }: PageRequest, name: string): GroupDiagnosis {
+function findDiagnosis({ snapshot, nowMs }: PageRequest, { name, retries }: GroupDetails): GroupDiagnosis {
   const state = snapshot.groups.get(name) ?? null
-  return { finding: state?.risk ?? null, state }
+  const risk = state?.risk ?? null
+  // The page has read the retries itself, and its heading must have the same count.
+  const isAboutRetries = typeof retries === 'object' && (risk === null || risk.kind === 'retries-waiting')
+  return { finding: isAboutRetries ? diagnoseRetries(retries, nowMs) : risk, state }
 }
 
 interface Stuck {
