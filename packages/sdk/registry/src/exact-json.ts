@@ -36,9 +36,14 @@ export function stringifyWhole(value: unknown): string {
 /** Whether a value needs no replacer, which takes several times as long. */
 function isPlainJson(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return !isInfinite(value)
-  if ('toJSON' in value) return value instanceof Date
+  if ('toJSON' in value) return value instanceof Date || becomesString(value)
   if (Array.isArray(value)) return value.every(isPlainJson)
   return !(value instanceof Map) && !hidesContent(value) && Object.values(value).every(isPlainJson)
+}
+
+/** Decimals, IDs and times of libraries usually do. */
+function becomesString(value: { readonly toJSON: unknown }): boolean {
+  return typeof value.toJSON === 'function' && typeof Reflect.apply(value.toJSON, value, ['']) === 'string'
 }
 
 function wholePart(key: string, given: unknown): unknown {

@@ -31,12 +31,12 @@ function isPlain(value: object): boolean {
 /** The properties of an instance that `Object.keys` omits: its own that are not enumerable, and its class's getters. */
 export function hiddenNames(value: object): readonly string[] {
   if (isPlain(value)) return []
-  const names = new Set(Object.getOwnPropertyNames(value))
+  const [own, keys] = [Object.getOwnPropertyNames(value), Object.keys(value)]
+  const names = own.length === keys.length ? [] : own.filter((name) => !keys.includes(name))
   // Inherited data properties are methods, or the defaults of generated classes.
   for (let parent = Reflect.getPrototypeOf(value); parent !== null; parent = Reflect.getPrototypeOf(parent))
-    for (const name of getterNames(parent)) names.add(name)
-  for (const name of Object.keys(value)) names.delete(name)
-  return [...names]
+    for (const name of getterNames(parent)) if (!Object.hasOwn(value, name) && !names.includes(name)) names.push(name)
+  return names
 }
 
 const getters = new WeakMap<object, readonly string[]>()
