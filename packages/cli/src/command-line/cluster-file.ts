@@ -28,6 +28,7 @@ function withTarget(command: Command): Command {
 function withFile(command: Command): Command {
   return withTarget(command)
     .option('--update-secrets', 'also rewrite existing passwords and secrets of connectors, which cannot be compared')
+    .option('--rotate-password <user>', 'also rewrite the password of this user; may be repeated', collect)
     .option('--development', 'limit replicas to the number of brokers, and skip what the cluster has no feature for')
 }
 

@@ -37,6 +37,7 @@ interface TargetFlags extends ClusterOptions, Pick<TargetOptions, 'skip'> {
 
 interface ApplyFlags extends TargetFlags, Pick<ApplyOptions, 'allow' | 'throttle' | 'updateSecrets' | 'development'> {
   readonly yes?: boolean
+  readonly rotatePassword?: readonly string[]
 }
 
 interface ExportFlags extends TargetFlags {
@@ -47,7 +48,9 @@ interface ExportFlags extends TargetFlags {
 
 export async function plan(path: string, flags: ApplyFlags): Promise<void> {
   const file = await loadClusterFile(path)
-  const result = await withTarget(flags, file, (target) => planCluster(file, { ...flags, ...target }))
+  const result = await withTarget(flags, file, (target) =>
+    planCluster(file, { ...flags, ...target, rotatePasswords: flags.rotatePassword }),
+  )
   if (result.changes.length + result.extra.length > 0) commandProcess().exitCode = DRIFT_EXIT_CODE
   printPlan(result, flags)
 }
@@ -60,6 +63,7 @@ export async function apply(path: string, flags: ApplyFlags): Promise<void> {
     applyCluster(file, {
       ...flags,
       ...target,
+      rotatePasswords: flags.rotatePassword,
       signal: stop.signal,
       onPlan(shown) {
         printPlan(shown, flags)

@@ -48,7 +48,7 @@ export function explainReadFailure(kind: ResourceKind, error: unknown): string {
 export async function diffCluster(
   target: Target,
   file: ClusterFile,
-  { updateSecrets, rewriteHidden }: Pick<Planning, 'updateSecrets' | 'rewriteHidden'>,
+  rewrites: Pick<Planning, 'updateSecrets' | 'rotatePasswords' | 'rewriteHidden'>,
 ): Promise<Diff> {
   const { clusterId } = await target.admin.describeCluster()
   const diff: Diff = { clusterId, steps: [], extra: [], warnings: new Set(), problems: new Problems() }
@@ -75,8 +75,7 @@ export async function diffCluster(
     }
     resource.plan(state.value, {
       file,
-      updateSecrets,
-      rewriteHidden,
+      ...rewrites,
       principal: target.principal,
       problems: diff.problems,
       add: (step) => void diff.steps.push({ ...step, kind }),

@@ -7,6 +7,7 @@ import { type Diff, diffCluster, type PlannedStep } from './diff.ts'
 import type { ClusterFile } from './file/cluster-file.ts'
 import { locationText } from './file/problems.ts'
 import { HIDDEN, type StepRisk } from './resource.ts'
+import { checkRotation } from './resources/users.ts'
 import { removeLeftoverThrottle } from './resources/replicas.ts'
 import { hasCode, type Target, withTarget } from './target.ts'
 import type { ApplyOptions, ClusterPlan, PlannedChange, PlanOptions, Risk } from './types.ts'
@@ -50,9 +51,10 @@ export function apply(given: ClusterFile, options: ApplyOptions): Promise<Cluste
 }
 
 async function checkedDiff(target: Target, file: ClusterFile, mode: Mode): Promise<Diff> {
-  const { updateSecrets = false } = target.options
+  const { updateSecrets = false, rotatePasswords = [] } = target.options
+  for (const user of rotatePasswords) checkRotation(user, target, file)
   for (let attempt = 0; ; attempt++) {
-    const diff = await diffCluster(target, file, { updateSecrets, rewriteHidden: mode === 'apply' })
+    const diff = await diffCluster(target, file, { updateSecrets, rotatePasswords, rewriteHidden: mode === 'apply' })
     const errors = await checkSteps(target, diff, mode)
     const pauseMs = METADATA_PAUSES_MS[attempt]
     if (pauseMs === undefined || !errors.some((error) => hasCode(error, ...STALE))) {
@@ -223,7 +225,9 @@ async function runSteps(target: Target, steps: readonly PlannedStep[]): Promise<
 /** Waits until the cluster reports the state of the file. It never writes again, because that could undo another client's change. */
 async function verify(target: Target, file: ClusterFile): Promise<void> {
   for (let attempt = 0; ; attempt++) {
-    const [step] = (await diffCluster(target, file, { updateSecrets: false, rewriteHidden: false })).steps
+    const [step] = (
+      await diffCluster(target, file, { updateSecrets: false, rotatePasswords: [], rewriteHidden: false })
+    ).steps
     if (step === undefined) return
     const pauseMs = VERIFY_PAUSES_MS[attempt]
     if (pauseMs === undefined)

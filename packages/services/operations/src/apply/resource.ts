@@ -73,6 +73,7 @@ export interface Planning {
   readonly file: ClusterFile
   readonly principal: string | null
   readonly updateSecrets: boolean
+  readonly rotatePasswords: readonly string[]
   /** Whether to write the values that the file spells out, but the cluster hides. They never count as a difference. */
   readonly rewriteHidden: boolean
   readonly problems: Problems

@@ -76,6 +76,8 @@ export interface TargetOptions {
 export interface PlanOptions extends TargetOptions {
   /** Also rewrites the secrets that exist, which cannot be read back and compared. */
   readonly updateSecrets?: boolean | undefined
+  /** Also rewrites the passwords of these users, whom the file must declare. Other secrets are not needed. */
+  readonly rotatePasswords?: readonly string[] | undefined
   /** Limits replicas to the number of brokers, and omits, with a warning, what the cluster has no feature for. */
   readonly development?: boolean | undefined
 }

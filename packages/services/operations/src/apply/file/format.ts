@@ -151,7 +151,7 @@ const ACL = refine(object(ACL_FIELDS, ['user']), toAcls)
 
 const USER = object(
   {
-    password: [secret, 'Set when the credential is created, and with `--update-secrets`.'],
+    password: [secret, 'Set when the credential is created, and with `--rotate-password` or `--update-secrets`.'],
     mechanisms: [list(oneOf(['SCRAM-SHA-256', 'SCRAM-SHA-512'])), 'Default: both.'],
   },
   ['password'],

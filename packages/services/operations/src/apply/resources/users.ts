@@ -1,9 +1,10 @@
-import { pluralize } from '@millrace/base'
+import { commandText, MillraceError, pluralize } from '@millrace/base'
 import type { Admin, ScramMechanism } from '@millrace/client'
 import { LONG_TIMEOUT } from '../../cluster-view.ts'
-import type { Secret } from '../file/cluster-file.ts'
+import type { ClusterFile, Secret } from '../file/cluster-file.ts'
 import { hasPrefix } from '../file/names.ts'
 import { HIDDEN, type Operation, type Planning, type Resource } from '../resource.ts'
+import type { Target } from '../target.ts'
 import { sortByName } from './configs.ts'
 import { checkAlterCluster } from './preconditions.ts'
 
@@ -54,7 +55,20 @@ async function readUsers(admin: Admin): Promise<State> {
   )
 }
 
-function planPasswords(existing: State, { file, principal, updateSecrets, add, foundFields, warn }: Planning): void {
+/** Throws unless the plan can rotate this password, because whoever asks for that relies on the old one being void. */
+export function checkRotation(user: string, { options, principal }: Target, file: ClusterFile): void {
+  const refuse = (reason: string, fix: string): never => {
+    throw new MillraceError('CONFIG_INVALID', `Cannot rotate the password of ${user}: ${reason}.`, { fix })
+  }
+  const command = `millrace user add ${commandText(user)}`
+  if (!file.users.declared.has(user))
+    refuse('the file does not declare this user', `Check the name, or run: ${command}`)
+  if (principal === `User:${user}`) refuse('this user applies the file', `Run: ${command}`)
+  if (options.skip?.includes('users')) refuse('the users are skipped', 'Remove users from --skip.')
+}
+
+function planPasswords(existing: State, planning: Planning): void {
+  const { file, principal, updateSecrets, rotatePasswords, add, foundFields, warn } = planning
   for (const [name, { at, password, mechanisms: listed = [] }] of file.users.declared) {
     const current = existing.get(name) ?? []
     const wanted = listed.length > 0 ? listed : MECHANISMS
@@ -65,7 +79,7 @@ function planPasswords(existing: State, { file, principal, updateSecrets, add, f
       warn(`The password of ${name}, who applies the file, is not rewritten. Use millrace user add.`)
     // A rotation includes unlisted mechanisms, or the old password would still work.
     const mechanisms = MECHANISMS.filter((one) =>
-      current.includes(one) ? updateSecrets && !isSelf : wanted.includes(one),
+      current.includes(one) ? (updateSecrets || rotatePasswords.includes(name)) && !isSelf : wanted.includes(one),
     )
     if (mechanisms.length === 0) continue
     add({
@@ -80,8 +94,10 @@ function planPasswords(existing: State, { file, principal, updateSecrets, add, f
     })
   }
   const { length } = [...file.users.declared.keys()].filter((name) => existing.has(name))
-  if (length > 0 && !updateSecrets)
-    warn(`${pluralize(length, 'existing password')} cannot be compared. To rewrite passwords, use --update-secrets.`)
+  if (length > 0 && !updateSecrets && rotatePasswords.length === 0)
+    warn(
+      `${pluralize(length, 'existing password')} cannot be compared. To rewrite passwords, use --update-secrets or --rotate-password USER.`,
+    )
 }
 
 interface Credentials {
