@@ -2,7 +2,7 @@ import { type ClusterView, viewCluster } from '@millrace/operations'
 import { formatAddress, sizeText } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../connect.ts'
-import { print, printJson, printTable } from '../output.ts'
+import { displayName, print, printJson, printTable } from '../output.ts'
 
 /** Lists the registered brokers with what they store and lead. */
 export async function describeBrokers(options: ClusterOptions): Promise<void> {
@@ -29,6 +29,8 @@ export async function describeBrokers(options: ClusterOptions): Promise<void> {
           version ?? '-',
         ]),
       )
+    const name = rows.find((row) => row.clusterName !== undefined)?.clusterName
+    if (options.json !== true && name !== undefined) print(`\nCluster name: ${displayName(name)}\n`)
     const balancing = rows.find((row) => row.balancing !== undefined)?.balancing
     if (options.json !== true && balancing !== undefined) print(`\nAutomatic balancing: ${balancing}\n`)
   })
@@ -40,6 +42,7 @@ interface Report {
   readonly version: string | null
   /** Missing while automatic balancing is off. */
   readonly balancing?: string
+  readonly clusterName?: string
 }
 
 const NO_REPORT: Report = { version: null }
@@ -48,7 +51,12 @@ async function fetchReport(admin: Client['admin'], broker: number): Promise<Repo
   const settings = await admin.brokerConfigs(broker).catch(() => [])
   const valueOf = (wanted: string): string | null => settings.find(({ name }) => name === wanted)?.value ?? null
   const balancing = valueOf('auto.balance.status')
-  return { version: valueOf('millrace.version'), ...(balancing !== null && { balancing }) }
+  const clusterName = valueOf('cluster.name')
+  return {
+    version: valueOf('millrace.version'),
+    ...(balancing !== null && { balancing }),
+    ...(clusterName && { clusterName }),
+  }
 }
 
 function describeBroker({ topics, logDirs }: ClusterView, broker: ClusterView['brokers'][number]) {

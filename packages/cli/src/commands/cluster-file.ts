@@ -1,5 +1,6 @@
 import { writeFile } from 'node:fs/promises'
 import { countText, MillraceError, pluralize } from '@millrace/base'
+import type { Admin } from '@millrace/client'
 import {
   applyCluster,
   type ApplyOptions,
@@ -23,6 +24,7 @@ import { displayName, exactText, note, print, printJson, watchReader, writeOut }
 import { namesRegistry, registryConnection, toCliError } from '../schemas/registry-access.ts'
 import { valueText } from '../setting-changes.ts'
 import { onShutdownSignal } from '../signals.ts'
+import { readClusterName } from './cluster-name.ts'
 import { requestJson } from './connector.ts'
 
 /** 1 is a failure, and 2 a wrong argument. */
@@ -59,7 +61,7 @@ export async function apply(path: string, flags: ApplyFlags): Promise<void> {
   const file = await loadClusterFile(path)
   const stop = new AbortController()
   let reportedAt = performance.now()
-  const { changes } = await withTarget(flags, file, (target) =>
+  const { changes } = await withTarget(flags, file, (target, admin) =>
     applyCluster(file, {
       ...flags,
       ...target,
@@ -70,7 +72,7 @@ export async function apply(path: string, flags: ApplyFlags): Promise<void> {
         // A reassignment must remove its throttle before the process ends.
         onShutdownSignal(() => interrupt(stop))
       },
-      confirm: flags.yes ? undefined : (shown) => ask(shown, stop.signal),
+      confirm: flags.yes ? undefined : (shown) => ask(shown, admin, stop.signal),
       onProgress(text) {
         if (performance.now() - reportedAt < PROGRESS_INTERVAL_MS && /^\S+ of /.test(text)) return
         reportedAt = performance.now()
@@ -110,23 +112,26 @@ export async function exportFile(flags: ExportFlags): Promise<void> {
 async function withTarget<T>(
   flags: TargetFlags,
   file: ClusterFile | null,
-  use: (target: Required<TargetOptions>) => Promise<T>,
+  use: (target: Required<TargetOptions>, admin: Admin) => Promise<T>,
 ): Promise<T> {
-  const run = async (connection: TargetOptions['connection']): Promise<T> => {
+  const run = async (admin: Admin, connection: TargetOptions['connection']): Promise<T> => {
     // The registry and the worker of this machine must not receive what is meant for another cluster.
     const isLocal = String(connection.bootstrap) === '127.0.0.1:9092'
     const usesDefault = (kind: ResourceKind): boolean =>
       isLocal && file !== null && file[kind].declared.size + file[kind].deleted.size > 0
     const url = flags.connect ?? (usesDefault('connectors') ? DEFAULT_WORKER : undefined)
-    return use({
-      connection,
-      skip: flags.skip,
-      registry: namesRegistry(flags) || usesDefault('schemas') ? await registryConnection(flags) : undefined,
-      connect:
-        url === undefined ? undefined : (request) => requestJson({ ...flags, url }, request).catch(renameUrlFlag),
-    })
+    return use(
+      {
+        connection,
+        skip: flags.skip,
+        registry: namesRegistry(flags) || usesDefault('schemas') ? await registryConnection(flags) : undefined,
+        connect:
+          url === undefined ? undefined : (request) => requestJson({ ...flags, url }, request).catch(renameUrlFlag),
+      },
+      admin,
+    )
   }
-  return withClient(flags, (_, connection) => run({ retryTimeoutMs: 10_000, ...connection }), {
+  return withClient(flags, ({ admin }, connection) => run(admin, { retryTimeoutMs: 10_000, ...connection }), {
     outlivesReader: true,
   }).catch((error: unknown) => {
     throw error instanceof RegistryError ? toCliError(error) : error
@@ -141,14 +146,16 @@ function renameUrlFlag(error: unknown): never {
   })
 }
 
-async function ask({ changes, clusterId }: ClusterPlan, signal: AbortSignal): Promise<boolean> {
+async function ask({ changes, clusterId }: ClusterPlan, admin: Admin, signal: AbortSignal): Promise<boolean> {
   const { stdin } = commandProcess()
   if (!stdin.isTTY)
     throw new UsageError(
       'There is no terminal to ask for confirmation. Nothing was changed.',
       'Use --yes to apply the plan.',
     )
-  return askYesOrNo(`Apply ${pluralize(changes.length, 'change')} to cluster ${clusterId}?`, signal)
+  const name = await readClusterName(admin).catch(() => null)
+  const cluster = name === null ? clusterId : `${name} (${clusterId})`
+  return askYesOrNo(`Apply ${pluralize(changes.length, 'change')} to cluster ${cluster}?`, signal)
 }
 
 const SIGNS = { create: '+', update: '~', delete: '-' } as const

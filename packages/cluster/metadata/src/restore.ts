@@ -58,8 +58,10 @@ export function* restoredClusterRecords(
   for (const [name, level] of lost.features)
     if (FEATURES.some((feature) => feature.name === name)) yield { name: 'featureLevel', value: { name, level } }
   const groups = Array.from(lost.configured('group').keys(), (name): ConfigResource => ({ kind: 'group', name }))
+  // The name stays behind, so that nobody mistakes a restored copy for the original cluster.
   for (const resource of [CLUSTER_WIDE, ...groups])
-    for (const [name, value] of lost.configs(resource)) yield configRecord(resource, name, value)
+    for (const [name, value] of lost.configs(resource))
+      if (name !== 'cluster.name') yield configRecord(resource, name, value)
   for (const [user, row] of lost.table('removedUser')) yield rowRecord('removedUser', user, row)
   // Without a snapshot, the time is a number that counting has not reached.
   const used =

@@ -2,6 +2,7 @@ import { BALANCER_KEYS } from './balancer-keys.ts'
 import type { ConfigKey } from './config-key.ts'
 import { COORDINATOR_KEYS } from './coordinator-keys.ts'
 import { INERT_BROKER_KEYS } from './inert-keys.ts'
+import { OPERATOR_KEYS } from './operator-keys.ts'
 import { SECURITY_KEYS } from './security-keys.ts'
 import { SHARE_KEYS } from './share-keys.ts'
 import { QUOTA_KEYS } from './quota-keys.ts'
@@ -331,6 +332,7 @@ function ownKeys(): readonly ConfigKey[] {
     ...OWN,
     ...BALANCER_KEYS,
     ...COORDINATOR_KEYS,
+    ...OPERATOR_KEYS,
     ...QUOTA_KEYS,
     ...SECURITY_KEYS,
     ...SHARE_KEYS,

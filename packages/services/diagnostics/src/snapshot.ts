@@ -7,6 +7,8 @@ export interface ClusterSnapshot {
   /** Epoch milliseconds. */
   readonly takenMs: number
   readonly clusterId: string
+  /** The value of `cluster.name`, if it is set and the brokers show it. */
+  readonly clusterName?: string | undefined
   /** The active controller; null if there is none, or the cluster does not report it. */
   readonly controller: number | null
   /** By id, including registered brokers that are down. */

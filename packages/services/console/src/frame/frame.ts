@@ -27,7 +27,7 @@ export interface FrameOptions {
 
 /** Puts the menu around a page. */
 export function frame({ view, menuItem, clusterName, snapshot, problem, user, notice, assets }: FrameOptions): string {
-  const name = clusterName ?? snapshot?.clusterId ?? 'Millrace'
+  const name = snapshot?.clusterName ?? clusterName ?? snapshot?.clusterId ?? 'Millrace'
   const { title, path = html`${title}`, facts = renderAge(snapshot), main, refreshMs = REFRESH_MS } = view
   const body = html`<header class="side">
       <a class="skip" href="#main">Skip to content</a>

@@ -12,6 +12,7 @@ const FIRST_CALL_MS = 5_000
 /** Keeps what is known of the cluster itself, its brokers and their disks. */
 export class BrokersReader {
   clusterId = ''
+  clusterName: string | undefined
   controller: number | null = null
   /** By id, including those that are down. */
   brokers: readonly BrokerDescription[] = []
@@ -62,6 +63,8 @@ export class BrokersReader {
           // Without permission to describe configs, the free space is still known.
           const settings = await admin.brokerConfigs(id, limits).catch(() => null)
           if (settings !== null) tracker.minFreeBytes = parseMinFreeBytes(settings)
+          if (settings !== null && id === this.running[0])
+            this.clusterName = settings.find(({ name }) => name === 'cluster.name')?.value || undefined
           this.hasBackups ||= parseBackupStatus(new Map([[id, settings ?? []]])) !== null
           const isReported = directories.every(({ totalBytes, error }) => error !== null || totalBytes !== null)
           const why = 'The brokers do not report it. Apache Kafka does from version 3.3 on.'

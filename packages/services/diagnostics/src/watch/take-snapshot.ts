@@ -68,6 +68,7 @@ export async function takeSnapshot(
   return {
     takenMs,
     clusterId: cluster.clusterId,
+    clusterName: cluster.clusterName,
     controller: cluster.controller,
     brokers,
     topics,

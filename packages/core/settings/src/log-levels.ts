@@ -1,0 +1,19 @@
+/** The log levels, from the most verbose one. */
+export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'off'] as const
+export type LogLevel = (typeof LOG_LEVELS)[number]
+
+/** The loggers of a node. A logger without a level of its own has that of `root`. */
+export const LOGGERS = ['root', 'broker', 'controller', 'requests', 'services'] as const
+export type LoggerName = (typeof LOGGERS)[number]
+
+const OTHER_NAMES: ReadonlyMap<string, LogLevel> = new Map([
+  ['trace', 'debug'],
+  ['warning', 'warn'],
+  ['fatal', 'error'],
+])
+
+/** Parses a level, in any case and also under its name in Log4j. Returns null for any other text. */
+export function parseLogLevel(text: string): LogLevel | null {
+  const name = text.trim().toLowerCase()
+  return LOG_LEVELS.find((level) => level === name) ?? OTHER_NAMES.get(name) ?? null
+}
