@@ -17,6 +17,11 @@ export function sparePort(port: number): number {
   return atOffset(port, SPARE_OFFSET)
 }
 
+/** Returns the ports of the registry and the console of a local node. They leave room for 99 consecutive nodes. */
+export function servicePorts(port: number): { readonly registry: number; readonly console: number } {
+  return { registry: atOffset(port, 100), console: atOffset(port, 200) }
+}
+
 function atOffset(port: number, offset: number): number {
   return port + offset <= 65_535 ? port + offset : port - offset
 }

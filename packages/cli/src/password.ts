@@ -7,12 +7,21 @@ import { UsageError } from './failure.ts'
 import { readText } from './text-encoding.ts'
 
 /** A new password: from a file, asked for twice at a terminal, or else from standard input. Never from an argument, which others can see. */
-export async function newPassword(user: string, file: string | undefined): Promise<string> {
+export function newPassword(user: string, file: string | undefined): Promise<string> {
+  return readPassword(file, () => promptPassword(user))
+}
+
+/** Reads a password as {@link newPassword} does, but asks only once. */
+export function existingPassword(user: string, file: string | undefined): Promise<string> {
+  return readPassword(file, () => readHidden(`Password of ${user}: `))
+}
+
+async function readPassword(file: string | undefined, prompt: () => Promise<string>): Promise<string> {
   const password =
     file !== undefined
       ? firstLine(readText(file))
       : commandProcess().stdin.isTTY
-        ? await promptPassword(user)
+        ? await prompt()
         : firstLine(decodeText(await buffer(commandProcess().stdin)))
   if (password !== '') return password
   throw new UsageError(

@@ -1,16 +1,14 @@
 // A secured cluster of three nodes on this machine: TLS, SCRAM and ACLs, with a schema registry, a console and a directory as its bucket.
 import { execFile } from 'node:child_process'
-import { appendFileSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { withClient } from './access.ts'
 import { freePort, untilReady } from './network.ts'
 import { MILLRACE, Program } from './program.ts'
 
 const NODES = [0, 1, 2]
-/** Distances from the client port of a node. `millrace security init` chooses those of `peers` and `metrics`. */
-const PORTS = { clients: 0, registry: 3, console: 6, peers: 10_000, metrics: 20_000 }
+/** Distances from the client port of a node, as `millrace security init` chooses them. */
+const PORTS = { clients: 0, registry: 100, console: 200, peers: 10_000, metrics: 20_000 }
 
 export interface Cluster {
   /** The properties file of the administrator. */
@@ -24,18 +22,17 @@ export interface Cluster {
 export async function startCluster(directory: string): Promise<Cluster> {
   const port = await freePort(NODES.flatMap((node) => Object.values(PORTS).map((distance) => distance + node)))
   const address = (listener: keyof typeof PORTS, node: number): string => `127.0.0.1:${port + PORTS[listener] + node}`
-  await promisify(execFile)(process.execPath, [MILLRACE, 'security', 'init', directory, '--port', String(port)])
-  const bucket = join(directory, 'bucket')
-  mkdirSync(bucket)
+  const init = [MILLRACE, 'security', 'init', directory, '--port', String(port), '--name', 'shop']
+  await promisify(execFile)(process.execPath, [
+    ...init,
+    '--registry',
+    '--console',
+    '--bucket',
+    join(directory, 'bucket'),
+  ])
 
   const nodes = NODES.map((node) => {
     const config = join(directory, `node-${node + 1}.properties`)
-    const settings = [
-      `schema.registry.listener=${address('registry', node)}`,
-      `console.listener=${address('console', node)}`,
-      `remote.log.storage.url=${pathToFileURL(bucket).href}`,
-    ]
-    appendFileSync(config, `\n${settings.join('\n')}\n`)
     const log = join(directory, `node-${node + 1}.log`)
     return new Program({ command: [process.execPath, MILLRACE, 'server', '--config', config], log })
   })

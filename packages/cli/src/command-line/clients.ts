@@ -185,10 +185,15 @@ export function addAcl(program: Command): void {
 }
 
 export function addUser(program: Command): void {
-  const user = program.command('user').description('list, add and remove SCRAM users')
+  const user = program
+    .command('user')
+    .description('list, add and remove SCRAM users, and write their client properties')
   const load = () => import('../commands/user.ts')
-  const mechanism = () =>
-    new Option('--mechanism <name>', 'SCRAM mechanism (default: both)').choices(['SCRAM-SHA-256', 'SCRAM-SHA-512'])
+  const mechanism = (fallback = 'both') =>
+    new Option('--mechanism <name>', `SCRAM mechanism (default: ${fallback})`).choices([
+      'SCRAM-SHA-256',
+      'SCRAM-SHA-512',
+    ])
   withCluster(user.command('list'))
     .description('list users and their SCRAM mechanisms')
     .action(async (options) => (await load()).listUsers(options))
@@ -197,6 +202,14 @@ export function addUser(program: Command): void {
     .option('--password-file <file>', 'read the password from the first line of this file')
     .addOption(mechanism())
     .action(async (name, options) => (await load()).addUser(name, options))
+  withCluster(user.command('properties <name>'))
+    .description('write the client properties of a user, with the addresses and the CA from your own')
+    .option('--password-file <file>', 'read the password from this file, instead of a prompt or standard input')
+    .addOption(mechanism('SCRAM-SHA-512'))
+    .option('-o, --output <file>', 'output file, which only you can read (default: standard output)')
+    .action(async (name, options) =>
+      (await import('../commands/user-properties.ts')).writeUserProperties(name, options),
+    )
   withCluster(user.command('import <file>'))
     .description(
       'import the SCRAM credentials of another cluster from the output of kafka-dump-log --cluster-metadata-decoder or kafka-configs --zookeeper',

@@ -165,6 +165,10 @@ export function addSecurity(program: Command): void {
     .option('--external <host:port,...>', 'with --hosts: external address of each node, for clients in another network')
     .option('--containers', 'generate files for the containers of deploy/compose.secure.yaml')
     .option('--admin <name>', 'user name of the administrator (default: admin)')
+    .option('--name <name>', 'readable name of the cluster')
+    .option('--registry', 'run the schema registry on each node')
+    .option('--console', 'run the web console on each node')
+    .option('--bucket <url>', 'bucket for backups and tiered storage: s3://BUCKET/PREFIX, or a shared directory')
     .addHelpText(
       'after',
       '\nIf the directory is already initialized, options default to its existing configuration,\nand the node certificates are renewed.',

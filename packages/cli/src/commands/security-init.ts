@@ -4,8 +4,10 @@ import { parseJaas } from '@millrace/security'
 import { randomBytes } from 'node:crypto'
 import { chmodSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { UsageError } from '../failure.ts'
 import { print, printError, watchReader } from '../output.ts'
+import { bucketUrl, type Extras, extraSettings, readExtras, serviceUrls } from '../security/extras.ts'
 import {
   EXTERNAL,
   HOST,
@@ -25,6 +27,7 @@ import {
   PEERS,
   withCa,
   withNewCertificates,
+  withSettings,
 } from '../security/properties.ts'
 import { readText } from '../text-encoding.ts'
 
@@ -37,7 +40,7 @@ interface Topology {
   readonly containers?: boolean
 }
 
-interface InitOptions extends Topology {
+interface InitOptions extends Topology, Extras {
   readonly admin?: string
 }
 
@@ -64,7 +67,10 @@ export function initSecurity(dir: string, options: InitOptions): void {
     throw new UsageError(`--admin: "${admin}" is not a valid user name`, 'Use letters, digits, ".", "-" and "_".')
   const topology = known === null ? options : { ...resolveTopology(known, options), ...options }
   const layouts = buildLayouts(topology, path)
+  const asked: Extras = { ...options, ...(options.bucket !== undefined && { bucket: bucketUrl(options.bucket) }) }
   mkdirSync(path, { recursive: true, mode: 0o700 })
+  if (asked.bucket?.startsWith('file:') && topology.hosts === undefined && topology.containers !== true)
+    mkdirSync(fileURLToPath(asked.bucket), { recursive: true })
   if (topology.containers === true) chmodSync(path, 0o700)
   const ca = caIn(path)
   const [bootstrap, external] = [bootstrapServers(layouts), externalBootstrapServers(layouts)]
@@ -82,14 +88,33 @@ export function initSecurity(dir: string, options: InitOptions): void {
   if (known === null) write(join(path, ADMIN), forAdmin)
   const notes = layouts.map((layout) => {
     const keys = ca.issue({ name: nodeName(layout.id), hosts: layout.hosts })
-    const fresh = nodeProperties({ layout, layouts, keys, ca: ca.certificate, administrator })
-    return writeNode(path, { name: nodeName(layout.id), keys, fresh, isRenewal, mode })
+    const secured = nodeProperties({ layout, layouts, keys, ca: ca.certificate, administrator })
+    const fresh = withSettings(secured, extraSettings({ ...known?.extras, ...asked }, layout))
+    const added = extraSettings(asked, layout, readNode(path, layout))
+    return writeNode(path, { name: nodeName(layout.id), keys, fresh, added, isRenewal, mode })
   })
   if (known !== null) notes.push(writeAdmin(join(path, ADMIN), forAdmin, isRenewal))
   if (external === '') rmSync(join(path, EXTERNAL_ADMIN), { force: true })
   else notes.push(writeAdmin(join(path, EXTERNAL_ADMIN), forExternal, isRenewal))
-  print(nextSteps(dir, layouts, topology))
+  print(nextSteps(dir, layouts, topology) + announceServices(path, layouts, topology))
   printError(notes.join(''))
+}
+
+/** Adds the URLs of the registry to the administrator's file, and returns the lines that name the services. */
+function announceServices(path: string, layouts: readonly NodeLayout[], { containers }: Topology): string {
+  const urls = layouts.map((layout) => serviceUrls(readNode(path, layout), layout))
+  const [registry, [console]] = [urls.flatMap((one) => one.registry).join(), urls.flatMap((one) => one.console)]
+  const file = join(path, ADMIN)
+  // The host names of containers mean nothing on the machine that runs them.
+  if (registry !== '' && containers !== true && !readSettings(file)?.has('schema.registry.url'))
+    write(file, withSettings(readText(file), { 'schema.registry.url': registry }))
+  const line = (name: string, url = ''): string =>
+    url === '' ? '' : `${name}${containers === true ? ', from other containers' : ''}: ${url}\n`
+  return line('Schema registry', registry) + line('Console', console)
+}
+
+function readNode(path: string, { id }: NodeLayout): ReadonlyMap<string, string> | null {
+  return readSettings(join(path, `${nodeName(id)}.properties`))
 }
 
 /** Writes the administrator's file again, and returns what there is to say about it. */
@@ -106,12 +131,14 @@ interface NodeFile {
   readonly name: string
   readonly keys: KeyPair
   readonly fresh: string
+  /** The settings that a renewal adds to the present file. */
+  readonly added: Readonly<Record<string, string>>
   readonly isRenewal: boolean
   readonly mode: number
 }
 
 /** Writes the settings of a node, and returns what the operator has to do because of it. */
-function writeNode(path: string, { name, keys, fresh, isRenewal, mode }: NodeFile): string {
+function writeNode(path: string, { name, keys, fresh, added, isRenewal, mode }: NodeFile): string {
   const file = `${name}.properties`
   const present = existsSync(join(path, file)) ? readText(join(path, file)) : null
   if (present === null || !isRenewal) {
@@ -125,12 +152,11 @@ function writeNode(path: string, { name, keys, fresh, isRenewal, mode }: NodeFil
     return `Replaced ${file}, because the nodes or the administrator changed. The previous settings are in ${kept}: reapply your changes.\n`
   }
   const renewed = withNewCertificates(present, fresh)
-  if (renewed !== null) {
-    write(join(path, file), renewed, mode)
-    return ''
-  }
+  const next = withSettings(renewed ?? present, added)
+  if (next !== present) write(join(path, file), next, mode)
+  if (renewed !== null) return ''
   write(join(path, `${name}.pem`), keys.key + keys.certificate, mode)
-  return `${file} has its key elsewhere and was not changed. The new key and certificate are in ${name}.pem: put them there.\n`
+  return `${file} has its key elsewhere${next === present ? ' and was not changed' : ''}. The new key and certificate are in ${name}.pem: put them there.\n`
 }
 
 /** Replaces the file atomically, so that it is never half written. */
@@ -198,6 +224,7 @@ interface ExistingSetup {
   /** Those for clients in another network; empty if there are none. */
   readonly external: string
   readonly containers: boolean
+  readonly extras: Extras
 }
 
 /** The administrator and nodes that the directory was initialized for, if any. Their files may have been edited or removed. */
@@ -208,6 +235,7 @@ function readExistingSetup(path: string): ExistingSetup | null {
   const external = readBootstrap(readSettings(join(path, EXTERNAL_ADMIN)))
   let jaas = admin?.get('sasl.jaas.config')
   let containers = false
+  const extras: Extras = {}
   for (const name of readdirSync(path)) {
     const [, id] = /^node-(\d+)\.properties$/.exec(name) ?? []
     const node = id === undefined ? null : readSettings(join(path, name))
@@ -217,12 +245,13 @@ function readExistingSetup(path: string): ExistingSetup | null {
     const outside = advertised.split(',').find((listener) => listener.startsWith(`${EXTERNAL}://`))
     if (outside !== undefined) external[Number(id) - 1] = outside.slice(`${EXTERNAL}://`.length)
     containers ||= advertised.includes(`${HOST}://`)
+    Object.assign(extras, readExtras(node))
     jaas ??= [...node].find(([key]) => key.endsWith('.sasl.jaas.config'))?.[1]
   }
   const administrator = administratorFrom(jaas)
   return administrator === null
     ? null
-    : { administrator, bootstrap: addresses.join(), external: external.join(), containers }
+    : { administrator, bootstrap: addresses.join(), external: external.join(), containers, extras }
 }
 
 function readBootstrap(client: ReadonlyMap<string, string> | null): string[] {

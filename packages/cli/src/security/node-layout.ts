@@ -1,5 +1,5 @@
 import { UsageError } from '../failure.ts'
-import { httpPort, peerPort } from '../node-ports.ts'
+import { httpPort, peerPort, servicePorts } from '../node-ports.ts'
 
 /** Where one node listens, and how others reach it. */
 export interface NodeLayout {
@@ -8,6 +8,9 @@ export interface NodeLayout {
   readonly clients: readonly { readonly listener: string; readonly bind: string; readonly advertised: string }[]
   readonly peers: { readonly bind: string; readonly advertised: string }
   readonly http: string
+  /** The addresses of the schema registry and the console, if the node runs them. */
+  readonly registry: string
+  readonly console: string
   readonly data: string
   /** The names and addresses in its certificate. */
   readonly hosts: readonly string[]
@@ -32,6 +35,8 @@ export function localLayouts(nodes: number, dir: string, firstPort = FIRST_PORT)
       clients: [{ listener: 'CLIENTS', bind: client as string, advertised: client as string }],
       peers: { bind: peer as string, advertised: peer as string },
       http: http as string,
+      registry: `127.0.0.1:${servicePorts(port).registry}`,
+      console: `127.0.0.1:${servicePorts(port).console}`,
       data: `${dir}/data/node-${id}`,
       hosts: LOCAL,
     }
@@ -48,6 +53,8 @@ export function hostLayouts(hosts: readonly string[]): readonly NodeLayout[] {
     clients: [{ listener: 'CLIENTS', bind: ':9092', advertised: `${host}:9092` }],
     peers: { bind: ':9093', advertised: `${host}:9093` },
     http: ':8080',
+    registry: ':8081',
+    console: ':8082',
     data: IMAGE_DATA,
     hosts: [host, ...LOCAL],
   }))
@@ -79,6 +86,7 @@ export function containerLayouts(nodes: number): readonly NodeLayout[] {
   return hostLayouts(ids(nodes).map((id) => `n${id}`)).map((layout) => ({
     ...layout,
     http: `:${httpPort(FIRST_PORT + layout.id - 1)}`,
+    console: ':8080',
     clients: [
       ...layout.clients,
       { listener: HOST, bind: ':19092', advertised: `127.0.0.1:${FIRST_PORT + layout.id - 1}` },

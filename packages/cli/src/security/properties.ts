@@ -54,7 +54,7 @@ export function nodeProperties({ layout, layouts, keys, ca, administrator }: Sec
     `sasl.enabled.mechanisms=SCRAM-SHA-256,${MECHANISM}`,
     ...clients.map(
       ({ listener }) =>
-        `listener.name.${listener.toLowerCase()}.${MECHANISM.toLowerCase()}.sasl.jaas.config=${jaas(administrator)}`,
+        `listener.name.${listener.toLowerCase()}.${MECHANISM.toLowerCase()}.sasl.jaas.config=${propertyText(jaas(administrator))}`,
     ),
     'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     `super.users=User:${administrator.name}`,
@@ -97,7 +97,11 @@ export function withCa(present: string, fresh: string): string {
 
 /** A setting as it is in the text, with the lines that continue it; empty if there is none. */
 function findSetting(text: string, key: string): string {
-  return new RegExp(`^${key.replaceAll('.', '\\.')}[ \t]*=(.*\\\\\r?\n)*.*`, 'm').exec(text)?.[0] ?? ''
+  return settingPattern(key).exec(text)?.[0] ?? ''
+}
+
+function settingPattern(key: string): RegExp {
+  return new RegExp(`^${key.replaceAll('.', '\\.')}[ \t]*=(.*\\\\\r?\n)*.*`, 'm')
 }
 
 /** The file for a client. Kafka's own tools and Java clients can use it, too. */
@@ -107,7 +111,7 @@ export function clientProperties(bootstrap: string, ca: string, user: Administra
     `bootstrap.servers=${bootstrap}`,
     'security.protocol=SASL_SSL',
     `sasl.mechanism=${MECHANISM}`,
-    `sasl.jaas.config=${jaas(user)}`,
+    `sasl.jaas.config=${propertyText(jaas(user))}`,
     'ssl.truststore.type=PEM',
     `ssl.truststore.certificates=${inline(ca)}`,
   ])
@@ -125,8 +129,23 @@ export function externalBootstrapServers(layouts: readonly NodeLayout[]): string
     .join(',')
 }
 
-function jaas({ name, password }: Administrator): string {
+/** Returns the value of `sasl.jaas.config` for a SCRAM user. */
+export function jaas(user: Administrator): string {
+  const [name, password] = [user.name, user.password].map((text) => text.replaceAll(/["\\]/g, '\\$&'))
   return `org.apache.kafka.common.security.scram.ScramLoginModule required username="${name}" password="${password}";`
+}
+
+/** Formats settings as a properties file. Java reads those as Latin-1, so the text has only ASCII characters. */
+export function propertyLines(settings: Readonly<Record<string, string>>): string {
+  const text = lines(Object.entries(settings).map(([key, value]) => `${key}=${propertyText(value)}`))
+  return text.replaceAll(/[^\n -~]/g, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`)
+}
+
+/** Returns the text of a properties file with these settings at its end, in place of their earlier lines. */
+export function withSettings(text: string, settings: Readonly<Record<string, string>>): string {
+  if (Object.keys(settings).length === 0) return text
+  const rest = Object.keys(settings).reduce((kept, key) => kept.replace(settingPattern(key), ''), text)
+  return `${rest.trimEnd()}\n\n${propertyLines(settings)}`
 }
 
 /** A value of several lines in the format of properties files. */
