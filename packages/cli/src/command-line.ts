@@ -25,6 +25,7 @@ import { addQuery } from './command-line/query.ts'
 import { addGroup, addTransaction, addQuota, addAcl, addUser, addStreams } from './command-line/clients.ts'
 import { addCluster, addQuorum, addHealth, addDoctor, addChanges } from './command-line/cluster.ts'
 import { addClusterFile } from './command-line/cluster-file.ts'
+import { addCompletion } from './command-line/completion.ts'
 import { addDisk } from './command-line/disks.ts'
 import { addMigrate } from './command-line/migrate.ts'
 import { addSchema } from './command-line/schemas.ts'
@@ -86,6 +87,7 @@ export function createProgram(): Command {
   addSchema(program)
   addStreams(program)
   addChaos(program)
+  addCompletion(program)
   for (const command of [program, ...program.commands]) if (command.commands.length > 0) explainUnknownCommands(command)
   pointToHelp(program, 'millrace')
   return program

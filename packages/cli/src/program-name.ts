@@ -1,5 +1,5 @@
 const COMMANDS =
-  /\bmillrace (?=(?:server|dev|demo|console|topic|produce|consume|query|group|transaction|health|config|doctor|changes|log|backup|restore|dead-letters|scheduled|scheduler|migrate|cluster|disk|quorum|chaos|connect|connector|registry|schema|streams|user|security|acl|quota|plan|apply|export)\b)/g
+  /\bmillrace (?=(?:server|dev|demo|console|topic|produce|consume|query|group|transaction|health|config|doctor|debug|completion|changes|log|backup|restore|dead-letters|scheduled|scheduler|migrate|cluster|disk|quorum|chaos|connect|connector|registry|schema|streams|user|security|acl|quota|plan|apply|export)\b)/g
 
 /**
  * Replaces `millrace` in commands by the way in which this program was started. In a checkout it is an
