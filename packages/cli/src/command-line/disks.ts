@@ -1,11 +1,11 @@
 import type { Command } from 'commander'
 import { parseRate } from '../byte-sizes.ts'
-import { unsigned, withCluster } from './options.ts'
+import { durationOption, unsigned, withCluster } from './options.ts'
 
 export function addDisk(program: Command): void {
   const disk = program
     .command('disk')
-    .description('list the log directories of brokers, and move replicas between them')
+    .description('list the log directories of brokers, move replicas between them, and measure a disk')
   const load = () => import('../commands/disk.ts')
   const onBroker = (name: string): Command =>
     withCluster(disk.command(name)).argument('<broker>', 'broker id', unsigned)
@@ -35,4 +35,10 @@ export function addDisk(program: Command): void {
     .argument('<size>', 'bytes per second, such as 50MB, or off', (text) => (text === 'off' ? text : parseRate(text)))
     .description('limit the rate at which a broker copies replicas between its log directories')
     .action(async (broker, rate, options) => (await load()).setThrottle(broker, rate, options))
+  disk
+    .command('test <directory>')
+    .description('measure the disk of a local directory as a broker uses it, and show what to expect from it')
+    .addOption(durationOption('--duration', 'length of the test', { min: '100ms', max: '1h', fallback: '10s' }))
+    .option('--json', 'print JSON')
+    .action(async (directory, options) => (await import('../commands/disk-test.ts')).testDisk(directory, options))
 }

@@ -1,3 +1,4 @@
+import { parseDuration } from '@millrace/base'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 
 /** Also accepts an option under its name in Kafka's tools. */
@@ -36,6 +37,19 @@ export function integer(text: string): number {
   const value = parseNumber(text)
   if (!Number.isSafeInteger(value)) throw new InvalidArgumentError('It must be an integer, such as 10 or -10.')
   return value
+}
+
+/** Creates an option whose value is a duration within limits. The command gets it in milliseconds. */
+export function durationOption(
+  flag: string,
+  description: string,
+  { min, max, fallback }: Readonly<Record<'min' | 'max' | 'fallback', string>>,
+): Option {
+  return new Option(`${flag} <duration>`, description).default(parseDuration(fallback), fallback).argParser((text) => {
+    const ms = text === '0' ? 0 : parseDuration(text)
+    if (ms >= parseDuration(min) && ms <= parseDuration(max)) return ms
+    throw new InvalidArgumentError(`It must be a duration from ${min} to ${max}, such as ${fallback}.`)
+  })
 }
 
 export function collectIntegers(text: string, before: readonly number[] = []): readonly number[] {
