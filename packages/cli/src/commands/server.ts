@@ -1,6 +1,6 @@
 import { formatAddress, type Logger, type MemoryUsers, COMMIT, VERSION } from '@millrace/base'
-import { lockDirectory, productionWorld } from '@millrace/runtime'
-import { type Node, type NodeConfig, startNode } from '@millrace/server'
+import { lockDirectory, processLogger, productionWorld, SystemClock } from '@millrace/runtime'
+import { type Node, type NodeConfig, NodeLog, startNode } from '@millrace/server'
 import { removeNodeFiles } from '../dev/node-files.ts'
 import { UsageError } from '../failure.ts'
 import { fitInto, memoryLimit } from '../memory.ts'
@@ -27,8 +27,10 @@ export async function server(options: ServerOptions): Promise<void> {
       'Specify a properties file with --config, or set environment variables such as MILLRACE_NODE_ID.',
     )
   if (config === null) throw invalidSettings(read, options.config)
-  const world = productionWorld({ logger: { pretty: options.pretty === true }, node: config.nodeId })
-  const log = world.log.child({ node: config.nodeId })
+  const output = processLogger({ pretty: options.pretty === true, level: 'debug' })
+  const nodeLog = new NodeLog({ output, clock: new SystemClock(), config })
+  const log = nodeLog.logger('root')
+  const world = productionWorld({ log })
   log.info({ version: VERSION, commit: COMMIT }, 'node starting')
   if (withoutEffect.length > 0)
     log.warn({ keys: withoutEffect }, 'some settings of Kafka have no effect in Millrace and are ignored')
@@ -48,8 +50,11 @@ export async function server(options: ServerOptions): Promise<void> {
   const hasServices = config.registry !== null || config.console !== null
   node = await startNode(world, config, {
     lock: lockDirectory,
+    log: nodeLog,
     isNew: options.temporary !== undefined,
-    ...(hasServices && { supervisor: (await import('../services/launch.ts')).superviseServices(log, memory) }),
+    ...(hasServices && {
+      supervisor: (await import('../services/launch.ts')).superviseServices(nodeLog.logger('services'), memory),
+    }),
   })
   shutdown.started(node)
   await node.ready

@@ -1,13 +1,13 @@
-import { MillraceError, type World } from '@millrace/base'
+import { type Logger, MillraceError, type World } from '@millrace/base'
 import {
   CryptoRandom,
   lockDirectory,
-  type LoggerOptions,
   memoryWorld,
   processLogger,
   productionWorld,
+  SystemClock,
 } from '@millrace/runtime'
-import { readNodeConfig, startNode } from '@millrace/server'
+import { NodeLog, readNodeConfig, startNode } from '@millrace/server'
 import type { ServiceSupervisor } from '@millrace/server/services'
 import { join, resolve } from 'node:path'
 import { type DevCluster, type DevOptions, type NodePorts, properties } from './cluster.ts'
@@ -25,14 +25,16 @@ export async function startInProcess(
     'localhost',
   )
   if (config === null) throw new MillraceError('CONFIG_INVALID', problems.map(({ message }) => message).join('\n'))
-  const logger = { pretty: true, level: options.verbose === true ? ('info' as const) : ('warn' as const) }
-  const world = dir === null ? inMemory(logger) : productionWorld({ logger, node: 1 })
+  const output = processLogger({ pretty: true, level: 'debug' })
+  const log = new NodeLog({ output, clock: new SystemClock(), config }, options.verbose === true ? 'info' : 'warn')
+  const world = dir === null ? inMemory(log.logger('root')) : productionWorld({ log: log.logger('root') })
   const { client: port, spare } = ports
   // Addresses that the user has chosen are advertised to all clients.
   const isChosen = options.advertise !== undefined || options.advertiseFile !== undefined
   const streams = spare === undefined || isChosen ? world.streams : withNeighbours(world.streams, { port, spare })
   const node = await startNode({ ...world, streams }, config, {
     isNew: true,
+    log,
     supervisor,
     ...(dir !== null && { lock: lockDirectory }),
   })
@@ -46,10 +48,10 @@ export async function startInProcess(
   }
 }
 
-function inMemory(logger: LoggerOptions): World {
+function inMemory(log: Logger): World {
   return memoryWorld({
     name: 'dev',
-    log: processLogger(logger),
+    log,
     random: new CryptoRandom(),
     fatal: () => process.exit(1),
   })

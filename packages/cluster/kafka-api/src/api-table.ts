@@ -16,6 +16,7 @@ import {
   CreateAclsApi,
   CreatePartitionsApi,
   CreateTopicsApi,
+  DebugNodeApi,
   DeleteAclsApi,
   DeleteGroupsApi,
   DeleteRecordsApi,
@@ -124,6 +125,7 @@ import { describeShareGroupOffsets, describeShareGroupOffsetsAccess } from './ap
 import { alterShareGroupOffsets, alterShareGroupOffsetsAccess } from './apis/91-alter-share-group-offsets.ts'
 import { deleteShareGroupOffsets, deleteShareGroupOffsetsAccess } from './apis/92-delete-share-group-offsets.ts'
 import { backUpCluster, backUpClusterAccess } from './apis/back-up-cluster.ts'
+import { debugNode, debugNodeAccess } from './apis/debug-node.ts'
 import { restoreCluster, restoreClusterAccess } from './apis/restore-cluster.ts'
 import { saslAuthenticate, saslHandshake } from './authentication/sasl-requests.ts'
 import { createAcls, createAclsAccess, deleteAcls, deleteAclsAccess } from './controller/acl-changes.ts'
@@ -146,6 +148,7 @@ import { afterStartOf } from './connections/coordinator-wait.ts'
 import { groupHeartbeatAccess } from './groups/heartbeats.ts'
 import { awaitingNewPartitions, indexedPartitions } from './cluster/new-partitions.ts'
 import type { Handler } from './handler-deps.ts'
+import { incrementalAlterConfigs } from './settings/broker-loggers.ts'
 import { shareAccess } from './share/share-response.ts'
 
 type Versions = readonly [min: number, max: number]
@@ -202,7 +205,7 @@ export const API_TABLE: readonly ServedApi[] = [
   forwarded(CreatePartitionsApi, [0, 3], createPartitionsAccess, createPartitionsError),
   served(DeleteGroupsApi, [0, 2], deleteGroupsAccess, deleteGroups),
   forwarded(ElectLeadersApi, [0, 2], onCluster(Operation.ALTER, electLeadersError), electLeadersError),
-  forwarded(IncrementalAlterConfigsApi, [0, 1], alterConfigsAccess(), alterConfigsError),
+  served(IncrementalAlterConfigsApi, [0, 1], alterConfigsAccess(), incrementalAlterConfigs),
   forwarded(
     AlterPartitionReassignmentsApi,
     [0, 1],
@@ -255,6 +258,7 @@ export const API_TABLE: readonly ServedApi[] = [
   served(DescribeShareGroupOffsetsApi, [0, 1], describeShareGroupOffsetsAccess, describeShareGroupOffsets),
   served(AlterShareGroupOffsetsApi, [0, 0], alterShareGroupOffsetsAccess, alterShareGroupOffsets),
   served(DeleteShareGroupOffsetsApi, [0, 0], deleteShareGroupOffsetsAccess, deleteShareGroupOffsets),
+  served(DebugNodeApi, [0, 0], debugNodeAccess, debugNode),
 ]
 
 /** The APIs of a broker with remote storage. */

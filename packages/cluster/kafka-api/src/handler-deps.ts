@@ -3,10 +3,13 @@ import type {
   ApiVersionsResponse,
   BackUpClusterRequest,
   BackUpClusterResponse,
+  DebugNodeRequest,
+  DebugNodeResponse,
   RestoreClusterRequest,
   RestoreClusterResponse,
 } from '@millrace/protocol'
 import type { Authorizer } from '@millrace/security'
+import type { LoggerName, LogLevel } from '@millrace/settings'
 import type { AuditLog } from './access/audit-log.ts'
 import type { ChangeObserver } from './changes/change-observer.ts'
 import type { LeaderResponses } from './cluster/leader-responses.ts'
@@ -25,6 +28,7 @@ import type { EffectiveSettings } from './settings/effective-settings.ts'
 import type { ShareSessionCache } from './share/share-session-cache.ts'
 import type { RecentActivity } from './traffic/recent-activity.ts'
 import type { Traffic } from './traffic/traffic.ts'
+import type { RequestLog } from './traffic/request-log.ts'
 import type { TimingWheel } from './timing-wheel.ts'
 
 /**
@@ -65,6 +69,16 @@ export interface Restores {
   follow(request: RestoreClusterRequest, onChanged: (pointAt: number) => void): RestoreClusterResponse
 }
 
+/** The log levels and the debug data of the node to which this broker belongs. */
+export interface Debug {
+  readonly log: {
+    level(logger: LoggerName): LogLevel
+    setLevel(logger: LoggerName, level: LogLevel | null): void
+  }
+  readonly requestLog: RequestLog
+  serve(request: DebugNodeRequest): Promise<DebugNodeResponse>
+}
+
 /** What all listeners of a node share. Quotas are null for internal clients. */
 export interface SharedDeps extends FetchResources {
   readonly clientQuotas: ClientQuotas | null
@@ -82,6 +96,8 @@ export interface SharedDeps extends FetchResources {
   readonly hasCaughtUp: () => boolean
   /** Null without remote storage. */
   readonly restores: () => Restores | null
+  /** Returns null for a broker that is not part of a node. */
+  readonly debug: () => Debug | null
 }
 
 /** What the handlers of one listener use. */

@@ -13,4 +13,5 @@ export {
   type TokenUser,
   type VerifyToken,
 } from './authentication/settings.ts'
-export type { Restores } from './handler-deps.ts'
+export { RequestLog } from './traffic/request-log.ts'
+export type { Debug, Restores } from './handler-deps.ts'

@@ -126,6 +126,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
       isScheduleFull: shared.isScheduleFull,
       hasCaughtUp: shared.hasCaughtUp,
       restores: shared.restores,
+      debug: shared.debug,
     }
   }
 
@@ -162,6 +163,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
 
   responded(exchange: Exchange): void {
     this.handlerDeps.traffic.responded(exchange)
+    this.handlerDeps.debug()?.requestLog.responded(exchange)
   }
 
   closed(connection: Connection): void {

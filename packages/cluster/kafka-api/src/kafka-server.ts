@@ -12,7 +12,7 @@ import { ConnectionQuotas } from './quotas/connection-quotas.ts'
 import { ShareSessionCache } from './share/share-session-cache.ts'
 import { RecentActivity } from './traffic/recent-activity.ts'
 import { Traffic } from './traffic/traffic.ts'
-import type { FetchResources, Restores, SharedDeps } from './handler-deps.ts'
+import type { Debug, FetchResources, Restores, SharedDeps } from './handler-deps.ts'
 
 /**
  * Serves Kafka's protocol for one node. It knows the broker only by `BrokerContext`, and the network by its `World`.
@@ -29,6 +29,7 @@ export class KafkaServer {
   isScheduleFull: (target: string) => boolean = () => false
   /** To be set before the listeners are created, if the broker has remote storage. */
   restores: Restores | null = null
+  debug: Debug | null = null
   private readonly broker: BrokerContext
   private readonly shared: SharedDeps
   private isCaughtUp = false
@@ -62,6 +63,7 @@ export class KafkaServer {
       isScheduleFull: (target) => this.isScheduleFull(target),
       hasCaughtUp: () => this.hasCaughtUp,
       restores: () => this.restores,
+      debug: () => this.debug,
     }
   }
 

@@ -160,7 +160,7 @@ interface HasConfigs {
 
 /** Why the settings of Kafka's other resources cannot be changed, by the number of their type. */
 const UNCHANGEABLE: ReadonlyMap<number, string> = new Map([
-  [8, 'the log levels of a broker (broker-loggers) cannot be changed'],
+  [8, 'log levels (broker-loggers) can only be changed with IncrementalAlterConfigs, on a broker newer than 0.1'],
   [16, 'brokers do not collect the metrics of clients (client-metrics), so there is nothing to set'],
 ])
 

@@ -30,8 +30,8 @@ const FATAL_REASONS: Readonly<Record<FatalCode, string>> = {
 /** Options of {@link productionWorld}. */
 export interface ProductionOptions {
   readonly logger?: LoggerOptions
-  /** Added to the log lines of the network, of the metadata log's store and of a fatal error. `startNode` adds it to all others. */
-  readonly node?: number
+  /** Replaces the logger that `logger` describes. */
+  readonly log?: Logger
   /** Exits the process and must not return; default: `process.exit`. */
   readonly exit?: (code: number) => never
 }
@@ -40,9 +40,8 @@ export interface ProductionOptions {
 export function productionWorld(options: ProductionOptions = {}): World {
   const clock = new SystemClock()
   const timers = new SystemTimers(clock)
-  const log = processLogger(options.logger)
-  const own = options.node === undefined ? log : log.child({ node: options.node })
-  const limited = new RateLimitedLog(own, clock)
+  const log = options.log ?? processLogger(options.logger)
+  const limited = new RateLimitedLog(log, clock)
   return {
     clock,
     timers,
@@ -50,13 +49,13 @@ export function productionWorld(options: ProductionOptions = {}): World {
     disk: new NodeDisk(),
     peers: new GrpcPeers(limited),
     streams: new TcpStreams(),
-    tls: new NodeTls(own, limited),
+    tls: new NodeTls(log, limited),
     openObjectStore,
-    raftStore: new LevelStoreFactory({ timers, log: own }),
+    raftStore: new LevelStoreFactory({ timers, log }),
     compute: new NodeCompute(),
     log,
     processTimes,
-    fatal: fatalExit(clock, own, options.exit ?? process.exit),
+    fatal: fatalExit(clock, log, options.exit ?? process.exit),
   }
 }
 

@@ -194,5 +194,6 @@ export {
   RestoreMetadataResponse,
 } from './messages/restore.ts'
 export { BackUpClusterApi, BackUpClusterRequest, BackUpClusterResponse } from './messages/backup.ts'
+export { DebugNodeApi, DebugNodeRequest, DebugNodeResponse } from './messages/debug.ts'
 export { NO_LEADER, AUTHORIZED_OPERATIONS_OMITTED } from './messages/shared.ts'
 export { apiByKey, APIS } from './registry.ts'

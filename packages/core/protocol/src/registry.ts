@@ -64,6 +64,7 @@ import { DescribeShareGroupOffsetsApi } from './messages/90-describe-share-group
 import { AlterShareGroupOffsetsApi } from './messages/91-alter-share-group-offsets.ts'
 import { DeleteShareGroupOffsetsApi } from './messages/92-delete-share-group-offsets.ts'
 import { BackUpClusterApi } from './messages/backup.ts'
+import { DebugNodeApi } from './messages/debug.ts'
 import { RestoreClusterApi, RestoreMetadataApi } from './messages/restore.ts'
 
 /** All declared APIs, by key. A broker advertises those that it also handles. */
@@ -135,7 +136,7 @@ export const APIS: readonly Api[] = Object.freeze([
 ])
 
 const BY_KEY: ReadonlyMap<number, Api> = new Map(
-  [...APIS, BackUpClusterApi, RestoreClusterApi, RestoreMetadataApi].map((api) => [api.key, api]),
+  [...APIS, BackUpClusterApi, DebugNodeApi, RestoreClusterApi, RestoreMetadataApi].map((api) => [api.key, api]),
 )
 
 /** The API with this key, or undefined if none is declared: the broker then closes the connection. */

@@ -1,3 +1,4 @@
+export { NodeLog } from './debug/node-log.ts'
 export { directoryNameError, openDirectories } from './directories.ts'
 export { environmentSettings, variableToSetting, settingToVariable } from './environment.ts'
 export { type HttpCaller, usesHttps } from './http/access.ts'

@@ -17,9 +17,12 @@ import type { Client } from '@millrace/client'
 import type { ClusterImage } from '@millrace/metadata'
 import { Hello, RpcDecodeError } from '@millrace/rpc'
 import { createAuthorizer } from '@millrace/security'
+import type { LoggerName } from '@millrace/settings'
 import { BalancerChanges } from './changes/balancer-changes.ts'
 import { AuditLog } from './changes/audit-log.ts'
 import type { NodeCluster } from './cluster/node-cluster.ts'
+import { NodeDebug } from './debug/node-debug.ts'
+import { NodeLog } from './debug/node-log.ts'
 import { type FormattedDirectory, type LockDirectory, METADATA_LOG } from './directories.ts'
 import { DirectoryMarks } from './directory-marks.ts'
 import { HttpAccess, HttpAuthenticator, httpProtection } from './http/access.ts'
@@ -64,6 +67,8 @@ export interface StartOptions {
   readonly openSource?: () => Promise<Client>
   /** Runs the console and the schema registry in a process of their own. By default they run in this one. */
   readonly supervisor?: ServiceSupervisor
+  /** The log of the node, if the caller also writes to it. By default the node creates one on `world.log`. */
+  readonly log?: NodeLog
 }
 
 /**
@@ -71,12 +76,17 @@ export interface StartOptions {
  * `MillraceError` that describes how to correct the problem; nothing is left running then.
  */
 export async function startNode(world: World, config: NodeConfig, options: StartOptions = {}): Promise<Node> {
-  const named = { ...world, log: world.log.child({ node: config.nodeId }) }
-  const own = await withPeerSecurity(named, config.security)
+  const log = options.log ?? new NodeLog({ output: world.log, clock: world.clock, config })
+  const own = await withPeerSecurity({ ...world, log: log.logger('root') }, config.security)
   const { directories, metadataDir } = await openNodeDirectories(own, config, options.lock)
-  const node = new RunningNode(own, { ...config, metadataDir }, directories)
+  const node = new RunningNode(own, { ...config, metadataDir }, { directories, log })
   await node.start(options)
   return node
+}
+
+interface NodeResources {
+  readonly directories: readonly FormattedDirectory[]
+  readonly log: NodeLog
 }
 
 class RunningNode implements Node {
@@ -100,8 +110,9 @@ class RunningNode implements Node {
   private cluster: Promise<NodeCluster> | null = null
   private readonly health: Health
   private readonly nodeHttp: NodeHttp
+  private readonly debug: NodeDebug
 
-  constructor(world: World, config: NodeConfig, directories: readonly FormattedDirectory[]) {
+  constructor(world: World, config: NodeConfig, { directories, log }: NodeResources) {
     this.world = world
     this.config = config
     this.directories = new DirectoryMarks({ world, config, isRunning: () => this.stopping === null }, directories)
@@ -109,7 +120,15 @@ class RunningNode implements Node {
     this.services = new ServiceHost(config)
     const { nodeId, peer } = config
     this.health = new Health(nodeId)
-    this.nodeHttp = new NodeHttp({ world, nodeId, at: peer.advertised, answer: (path) => this.serveHttp(path) })
+    this.debug = new NodeDebug({
+      world,
+      config,
+      log,
+      image: () => this.protectionDeps().image(),
+      readOwn: (path) => this.serveHttp(path),
+      readOther: async (node, path) => (await this.openCluster()).get(node, path),
+    })
+    this.nodeHttp = new NodeHttp({ world, nodeId, at: peer.advertised, answer: (path) => this.debug.serveNode(path) })
   }
 
   async start({ isNew = false, ...options }: StartOptions): Promise<void> {
@@ -118,11 +137,16 @@ class RunningNode implements Node {
     if (this.directories.clusterId !== null) this.directories.learnClusterId(this.directories.clusterId)
     if (config.controller) {
       const evidence = await findClusterEvidence(world.disk, this.directories.all)
-      this.controller = createController(world, this.controllerConfig({ ...evidence, isNew }), createQuorum)
+      this.controller = createController(
+        this.worldFor('controller'),
+        this.controllerConfig({ ...evidence, isNew }),
+        createQuorum,
+      )
     }
     await this.services.load()
     const gate = gateStreams(world)
-    if (config.broker) this.broker = createBroker({ ...world, streams: gate.streams }, this.brokerConfig())
+    if (config.broker)
+      this.broker = createBroker({ ...this.worldFor('broker'), streams: gate.streams }, this.brokerConfig())
     this.peerListener = await this.bind('listeners', config.peer.bind, (done) =>
       world.peers.listen(config.peer.bind, (hello, lane, stream) => this.accept(hello, lane, stream), done),
     )
@@ -162,6 +186,7 @@ class RunningNode implements Node {
     await this.nodeHttp.stop()
     await this.closeToClients()
     this.authenticationFailures.stop()
+    this.debug.stop()
     if (controller !== null) await fromCallback<void>((done) => controller.stop(done))
     if (peerListener !== null) await fromCallback<void>((done) => peerListener.close(done))
     this.world.log.info({}, 'node stopped')
@@ -182,6 +207,7 @@ class RunningNode implements Node {
     const openCluster = (): Promise<NodeCluster> => this.openCluster()
     this.auditLog = AuditLog.of({ world, broker: broker.context, openCluster })
     const server = (this.kafkaServer = new KafkaServer(broker.context, undefined, this.changed))
+    server.debug = this.debug
     server.sourceClusterId = () => this.services.sourceClusterId()
     server.isScheduleFull = (target) => this.services.scheduler?.isFull(target) ?? false
     if (tiering !== null) server.restores = await this.services.addTiering({ broker, tiering, openCluster })
@@ -218,17 +244,21 @@ class RunningNode implements Node {
     return this.kafkaServer?.hasCaughtUp ?? this.controller?.status.hasCaughtUp ?? false
   }
 
+  private worldFor(logger: LoggerName): World {
+    return { ...this.world, log: this.debug.log.logger(logger) }
+  }
+
   private protectionDeps(): ProtectionDeps {
     const { broker, controller, world, authenticationFailures } = this
     return { world, authenticationFailures, image: () => (broker?.context.image ?? controller?.image) as ClusterImage }
   }
 
   private startServices({ openSource, supervisor }: StartOptions): void {
-    const { world, broker, changed } = this
+    const { broker, changed } = this
     const openCluster = (): Promise<NodeCluster> => this.openCluster()
     if (broker === null) return
     if (changed !== null && this.stopping === null) this.balancerChanges = new BalancerChanges(broker.context, changed)
-    this.services.start({ world, openCluster, changed, broker, openSource, supervisor })
+    this.services.start({ world: this.worldFor('services'), openCluster, changed, broker, openSource, supervisor })
   }
 
   /** Most nodes have nothing inside that uses the cluster, and do not need its packages. */

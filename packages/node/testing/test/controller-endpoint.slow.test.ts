@@ -1,3 +1,4 @@
+import { createClient } from '@millrace/client'
 import { DirectNetwork, MemoryLogger } from '@millrace/runtime'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { ClusterNode } from '../src/cluster-node.ts'
@@ -64,6 +65,21 @@ it('a node that is only a controller answers probes, and says that groups belong
 it('a broker reads the endpoint of a node that is only a controller', async () => {
   const inside = await nodes[2]?.node?.openCluster()
   expect(await inside?.get(1, '/readyz')).toContain('"ready": true')
+})
+
+it('a client debugs a controller through a broker, but not through the HTTP endpoint', async () => {
+  await using client = createClient({ bootstrap: [`127.0.0.1:${reserved.ports[2]}`] })
+  const { nodes: admin } = client.admin
+  await admin.setLogLevel(1, { level: 'warn' })
+  await expect(admin.setLogLevel(1, { level: 'loud' })).rejects.toThrow('the level must be one of')
+  const request = JSON.stringify({ nodeId: 1, action: 'set-level', name: 'root', level: 'off' })
+  expect((await get(1, `/debug/${Buffer.from(request).toString('base64url')}`))[0]).toBe(404)
+  expect(await admin.report(1)).toMatchObject({
+    status: { ready: true, logging: { levels: { controller: 'warn' } } },
+    settings: { static: { 'process.roles': 'controller' } },
+  })
+  expect((await admin.logging(3)).levels).toMatchObject({ root: 'info' })
+  expect(await admin.profile(1, 50)).toHaveProperty('samples')
 })
 
 it('a controller also runs if another program has the port of its HTTP endpoint', async () => {

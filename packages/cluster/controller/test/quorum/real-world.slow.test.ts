@@ -46,7 +46,6 @@ interface Copy {
 
 async function start(id: number, ports: readonly number[], copy?: Copy): Promise<Running> {
   const world = productionWorld({
-    node: id,
     logger: { level: 'silent' },
     exit: (code) => {
       if (copy === undefined) throw new Error(`node ${id} stopped itself with ${code}`)

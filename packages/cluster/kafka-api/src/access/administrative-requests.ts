@@ -10,6 +10,7 @@ import {
   CreateAclsApi,
   CreatePartitionsApi,
   CreateTopicsApi,
+  DebugNodeApi,
   DeleteAclsApi,
   DeleteGroupsApi,
   DeleteRecordsApi,
@@ -65,6 +66,9 @@ const SUBJECTS: ReadonlyMap<number, Subjects> = new Map([
   ),
   entryFor(WriteTxnMarkersApi, ({ markers }) => markers.map(({ producerId }) => `producer ${producerId}`)),
   entryFor(UpdateFeaturesApi, ({ featureUpdates }) => featureUpdates.map(({ feature }) => feature)),
+  entryFor(DebugNodeApi, ({ nodeId, action }) =>
+    ['set-level', 'log-requests', 'report', 'start-profile'].includes(action) ? [`${action} on node ${nodeId}`] : [],
+  ),
   entryFor(UnregisterBrokerApi, ({ brokerId }) => [`broker ${brokerId}`]),
   entryFor(AddRaftVoterApi, ({ voterId }) => [`controller ${voterId}`]),
   entryFor(RemoveRaftVoterApi, ({ voterId }) => [`controller ${voterId}`]),
@@ -82,7 +86,7 @@ interface ChangedConfigs {
 }
 
 function describeConfigChanges({ resourceType, resourceName, configs }: ChangedConfigs): string[] {
-  const types: Readonly<Record<number, string>> = { 2: 'topic', 4: 'broker', 32: 'group' }
+  const types: Readonly<Record<number, string>> = { 2: 'topic', 4: 'broker', 8: 'the loggers of broker', 32: 'group' }
   return configs.map(({ name }) => `${name} of ${types[resourceType] ?? resourceType} ${resourceName || '<default>'}`)
 }
 

@@ -1,6 +1,6 @@
 import { CLIENT_SOFTWARE, ErrorCode } from '@millrace/base'
 import { featureLevel, FEATURES } from '@millrace/metadata'
-import type { ApiVersionsRequest, ApiVersionsResponse } from '@millrace/protocol'
+import { type ApiVersionsRequest, type ApiVersionsResponse, DebugNodeApi } from '@millrace/protocol'
 import type { Exchange } from '../connections/exchange.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
 
@@ -23,9 +23,11 @@ export function apiVersions(
   if (hasFeatures) exchange.connection.software = request.clientSoftwareName === CLIENT_SOFTWARE ? 'millrace' : 'other'
   const isValid = !hasFeatures || hasValidNames(request)
   const features = hasFeatures && isValid ? FEATURES : []
+  // Other clients have no use for an API that Kafka does not know, and their tools would print it as unknown.
+  const isOwnClient = exchange.connection.software === 'millrace'
   exchange.respond({
     errorCode: isValid ? ErrorCode.NONE : ErrorCode.INVALID_REQUEST,
-    apiKeys: isValid ? deps.apiVersions : [],
+    apiKeys: isValid ? deps.apiVersions.filter(({ apiKey }) => isOwnClient || apiKey !== DebugNodeApi.key) : [],
     throttleTimeMs: 0,
     supportedFeatures: features.map(({ name, min, max }) => ({ name, minVersion: min, maxVersion: max })),
     finalizedFeaturesEpoch: hasFeatures && isValid ? deps.broker.image.index : -1,

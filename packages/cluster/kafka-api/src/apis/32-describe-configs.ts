@@ -1,4 +1,4 @@
-import { pluralize, ErrorCode, topicNameProblem, VERSION } from '@millrace/base'
+import { pluralize, ErrorCode, topicNameProblem } from '@millrace/base'
 import {
   BROKER_KEYS,
   GROUP_KEYS,
@@ -25,6 +25,16 @@ import { ResponseSize } from '../connections/response-size.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { forEachSliced } from '../connections/time-slicing.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
+import { LOGGER_NAMES, otherBrokerError } from '../settings/broker-loggers.ts'
+import {
+  BACKUP_KEY,
+  BALANCER_KEY,
+  loggerKey,
+  OWNER_KEY,
+  SOURCE_KEY,
+  unknownKey,
+  VERSION_KEY,
+} from '../settings/reported-keys.ts'
 import { ResourceType } from '../settings/resource-types.ts'
 
 type NamedResource = Pick<DescribeConfigsRequest['resources'][number], 'resourceType' | 'resourceName'>
@@ -37,7 +47,7 @@ type Entry = ResourceResponse['configs'][number]
 type Synonym = Entry['synonyms'][number]
 
 /** Where a value comes from, as DescribeConfigs numbers it. */
-const Source = { TOPIC: 1, DYNAMIC_BROKER: 2, DYNAMIC_DEFAULT: 3, STATIC: 4, DEFAULT: 5, GROUP: 8 } as const
+const Source = { TOPIC: 1, DYNAMIC_BROKER: 2, DYNAMIC_DEFAULT: 3, STATIC: 4, DEFAULT: 5, LOGGER: 6, GROUP: 8 } as const
 
 const TYPES: Readonly<Record<ConfigType, number>> = {
   boolean: 1,
@@ -141,6 +151,7 @@ class ConfigDescriber {
       case ResourceType.GROUP:
         return this.describeGroup(resource)
       case ResourceType.BROKER_LOGGER:
+        return this.describeLoggers(resource)
       case ResourceType.CLIENT_METRICS:
         return successResult(resource, [])
       default:
@@ -182,14 +193,22 @@ class ConfigDescriber {
     }))
   }
 
+  private describeLoggers(resource: Resource): ResourceResponse {
+    const error = otherBrokerError(resource.resourceName, this.deps)
+    if (error !== null) return errorResult(resource, error.errorCode, error.errorMessage)
+    const entries = [...LOGGER_NAMES].flatMap(([name, logger]) => {
+      const value = this.deps.debug()?.log.level(logger).toUpperCase()
+      if (value === undefined || !isRequested(resource, name)) return []
+      return { ...this.entry(loggerKey(name), []), value, configSource: Source.LOGGER }
+    })
+    return successResult(resource, entries)
+  }
+
   private describeBroker(resource: Resource): ResourceResponse {
-    const { nodeId } = this.deps.broker.config
     const name = resource.resourceName
     if (name === '') return this.describeClusterDefaults(resource)
-    if (name !== String(nodeId)) {
-      const message = `this is broker ${nodeId}; send the request to broker ${name.slice(0, 20)}`
-      return errorResult(resource, ErrorCode.INVALID_REQUEST, message)
-    }
+    const error = otherBrokerError(name, this.deps)
+    if (error !== null) return errorResult(resource, error.errorCode, error.errorMessage)
     const layers = this.brokerLayers(name)
     const keys = [
       ...requestedKeys(resource, BROKER_KEYS),
@@ -294,58 +313,6 @@ function findSynonyms(key: Pick<ConfigKey, 'name' | 'type'>, layers: readonly La
 
 function defaultSynonyms(key: ConfigKey, name = key.name): readonly Synonym[] {
   return key.default === null ? [] : [{ name, value: key.default, source: Source.DEFAULT }]
-}
-
-/** Not a setting: the protocol has no other field for the version of a broker. */
-const VERSION_KEY: ConfigKey = {
-  name: 'millrace.version',
-  type: 'string',
-  default: VERSION,
-  documentation: 'The version of Millrace that this broker runs. It cannot be set.',
-  scope: 'broker',
-  effect: 'none',
-  dynamic: false,
-  brokerKeys: [],
-  problem: () => null,
-}
-
-/** Not a setting either. */
-const SOURCE_KEY: ConfigKey = {
-  ...VERSION_KEY,
-  name: 'migration.source.cluster.id',
-  documentation: 'The id of the cluster that migration.source.config names, once it has responded. It cannot be set.',
-}
-
-const BALANCER_KEY: ConfigKey = {
-  ...VERSION_KEY,
-  name: 'auto.balance.status',
-  documentation: 'What automatic balancing is doing, while it is enabled. It cannot be set.',
-}
-
-const OWNER_KEY: ConfigKey = {
-  ...VERSION_KEY,
-  name: 'remote.log.owner.status',
-  documentation: 'Whether the cluster owns the bucket of tiered storage. It cannot be set.',
-}
-
-const BACKUP_KEY: ConfigKey = {
-  ...VERSION_KEY,
-  name: 'backup.status',
-  documentation: 'The age of the newest restore point and the last failure, as JSON. It cannot be set.',
-}
-
-function unknownKey(name: string): ConfigKey {
-  return {
-    name,
-    type: 'password',
-    default: null,
-    documentation: 'This setting is unknown to this version.',
-    scope: 'broker',
-    effect: 'none',
-    dynamic: true,
-    brokerKeys: [],
-    problem: () => null,
-  }
 }
 
 function requestedKeys(resource: Resource, keys: ReadonlyMap<string, ConfigKey>): readonly ConfigKey[] {

@@ -3,6 +3,7 @@ import { NODE_LISTENER } from '@millrace/broker'
 import { restoreAttempt } from '@millrace/metadata'
 import {
   ApiVersionsApi,
+  DebugNodeApi,
   DescribeClusterApi,
   DescribeConfigsApi,
   DescribeQuorumApi,
@@ -28,6 +29,7 @@ const SERVED_DURING_RESTORE: ReadonlySet<number> = new Set(
     SaslHandshakeApi,
     SaslAuthenticateApi,
     MetadataApi,
+    DebugNodeApi,
     DescribeClusterApi,
     DescribeConfigsApi,
     DescribeQuorumApi,

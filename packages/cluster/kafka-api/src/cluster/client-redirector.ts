@@ -2,6 +2,7 @@ import { getOrInsert } from '@millrace/base'
 import { type BrokerContext, type BrokerFailures, NODE_LISTENER } from '@millrace/broker'
 import {
   ApiVersionsApi,
+  DebugNodeApi,
   DescribeClusterApi,
   DescribeConfigsApi,
   DescribeLogDirsApi,
@@ -102,6 +103,8 @@ export class ClientRedirector {
     const state = this.connectionState(exchange)
     const { key } = exchange.api
     if (AUTHENTICATION_APIS.has(key) || (this.isolation === 'possible' && OPERATOR_APIS.has(key))) return true
+    // No other broker can say what is wrong with this one.
+    if (key === DebugNodeApi.key) return true
     if (key === MetadataApi.key && !state.hasMetadata) return (state.hasMetadata = true)
     // Members retry their other requests without rediscovering the coordinator.
     if (!this.serves(state) && (key === JoinGroupApi.key || !MEMBER_APIS.has(key))) this.countAttempt(state)

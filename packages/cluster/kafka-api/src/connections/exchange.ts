@@ -172,6 +172,13 @@ export class Exchange<Response = unknown> {
     this.allowedRequest = allowedRequest
   }
 
+  /** Reduces the request to the part that the handler has not served itself. `add` completes the response to it. */
+  narrow(rest: unknown, add: (response: Response) => Response): void {
+    const { complete } = this
+    this.complete = complete === null ? add : (response) => complete(add(response) as never)
+    this.allowedRequest = rest
+  }
+
   /** Drops and returns the bytes of the request. Call it before waiting long for something. */
   releaseRequest(): Uint8Array {
     const { frame } = this

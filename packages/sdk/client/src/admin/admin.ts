@@ -15,6 +15,7 @@ import { FeatureAdmin } from './features.ts'
 import { type FirstRecord, firstRecords } from './first-records.ts'
 import { GroupAdmin } from './groups.ts'
 import { LogDirAdmin } from './log-dirs.ts'
+import { NodeAdmin } from './nodes.ts'
 import { unwrapAll, unwrapOne } from './outcomes.ts'
 import {
   findElectable,
@@ -81,6 +82,8 @@ export class Admin extends BackupAdmin {
   readonly quorum: QuorumAdmin
   /** The directories in which brokers store their logs. */
   readonly logDirs: LogDirAdmin
+  /** The log levels, metrics and CPU profiles of Millrace's nodes. */
+  readonly nodes: NodeAdmin
   /** Open transactions and their producers. */
   readonly transactions: TransactionAdmin
   private readonly calls: AdminCalls
@@ -99,6 +102,7 @@ export class Admin extends BackupAdmin {
     this.features = new FeatureAdmin(this.calls)
     this.quorum = new QuorumAdmin(this.calls)
     this.logDirs = new LogDirAdmin(this.calls)
+    this.nodes = new NodeAdmin(this.calls)
     this.transactions = new TransactionAdmin(this.calls)
   }
 

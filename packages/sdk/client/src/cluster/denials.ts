@@ -1,7 +1,7 @@
 // A broker denies a request with an error code that tells only the type of the resource. The operation follows from the API, and the name from the
 // position of the code in the response, or from the request. The operations are those of Apache Kafka, which Millrace shares.
 import { ZERO_UUID } from '@millrace/base'
-import { type Api, BackUpClusterApi, MetadataApi, RestoreClusterApi } from '@millrace/protocol'
+import { type Api, BackUpClusterApi, DebugNodeApi, MetadataApi, RestoreClusterApi } from '@millrace/protocol'
 import { type Denial, DENIAL_CODES } from '../security/authorization-error.ts'
 
 type Fields = Record<string, unknown>
@@ -52,6 +52,7 @@ const OPERATIONS: Readonly<Record<number, Denial['operation'] | Partial<Record<R
   91: 'read', // AlterShareGroupOffsets
   92: { group: 'delete', topic: 'read' }, // DeleteShareGroupOffsets
   [BackUpClusterApi.key]: 'alter',
+  [DebugNodeApi.key]: 'alter-configs',
   [RestoreClusterApi.key]: 'alter',
 }
 

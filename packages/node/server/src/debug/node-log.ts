@@ -1,0 +1,100 @@
+import type { Clock, LogFields, Logger } from '@millrace/base'
+import { LOG_LEVELS, type LoggerName, type LogLevel, parseLogLevel } from '@millrace/settings'
+import type { NodeConfig } from '../node-config.ts'
+import { shareableFields } from './shareable-fields.ts'
+
+type LineLevel = Exclude<LogLevel, 'off'>
+
+/** The characters of log lines that a node keeps. Debug lines have their own limit, so they evict no warnings. */
+const KEPT_CHARACTERS = { debug: 256 * 1024, others: 512 * 1024 }
+
+export interface NodeLogDeps {
+  /** Receives the lines that pass the levels. It should have no level of its own. */
+  readonly output: Logger
+  readonly clock: Pick<Clock, 'wallMs'>
+  readonly config: Pick<NodeConfig, 'nodeId' | 'properties'>
+}
+
+/** Owns the log levels of a node, and keeps the shareable part of its recent lines for debug bundles. */
+export class NodeLog {
+  private readonly deps: NodeLogDeps
+  private readonly configured: LogLevel
+  private readonly levels = new Map<LoggerName, LogLevel>()
+  private readonly debugLines = new RecentLines(KEPT_CHARACTERS.debug)
+  private readonly otherLines = new RecentLines(KEPT_CHARACTERS.others)
+
+  constructor(deps: NodeLogDeps, defaultLevel: LogLevel = 'info') {
+    this.deps = deps
+    this.configured = parseLogLevel(deps.config.properties.get('log.level') ?? '') ?? defaultLevel
+  }
+
+  level(name: LoggerName): LogLevel {
+    if (this.levels.size === 0) return this.configured
+    return this.levels.get(name) ?? this.levels.get('root') ?? this.configured
+  }
+
+  /** With null, `root` returns to `log.level`, and any other logger to the level of `root`. */
+  setLevel(name: LoggerName, level: LogLevel | null): void {
+    const from = this.level(name)
+    if (level === null) this.levels.delete(name)
+    else this.levels.set(name, level)
+    const to = this.level(name)
+    if (to !== from) this.unfiltered().info({ logger: name, from, to }, 'a log level was changed')
+  }
+
+  /** Returns a logger that follows the current level of `name`. */
+  logger(name: LoggerName): Logger {
+    return this.createLogger(name, this.deps.output.child({ node: this.deps.config.nodeId }), {})
+  }
+
+  /** Returns a logger that ignores the levels, for lines that an operator has asked for. */
+  unfiltered(): Logger {
+    return this.createLogger(null, this.deps.output.child({ node: this.deps.config.nodeId }), {})
+  }
+
+  /** Returns the kept lines as JSON. They include those of level `info` and above that were not written. */
+  recent(): { readonly lines: readonly string[]; readonly debugLines: readonly string[]; readonly dropped: number } {
+    const { otherLines, debugLines } = this
+    return { lines: otherLines.all(), debugLines: debugLines.all(), dropped: otherLines.dropped + debugLines.dropped }
+  }
+
+  private createLogger(name: LoggerName | null, output: Logger, bound: LogFields): Logger {
+    const writer = (level: LineLevel) => (fields: LogFields, event: string) => {
+      const isEnabled = name === null || LOG_LEVELS.indexOf(level) >= LOG_LEVELS.indexOf(this.level(name))
+      if (isEnabled) output[level](fields, event)
+      else if (level === 'debug') return
+      const time = new Date(this.deps.clock.wallMs()).toJSON()
+      const line = JSON.stringify({ level, time, ...shareableFields({ ...bound, ...fields }, name), event })
+      const kept = level === 'debug' ? this.debugLines : this.otherLines
+      kept.add(line)
+    }
+    return {
+      debug: writer('debug'),
+      info: writer('info'),
+      warn: writer('warn'),
+      error: writer('error'),
+      child: (fields) => this.createLogger(name, output.child(fields), { ...bound, ...fields }),
+    }
+  }
+}
+
+/** Keeps the newest lines, up to a total length. */
+class RecentLines {
+  dropped = 0
+  private readonly lines: string[] = []
+  private freeCharacters: number
+
+  constructor(maxCharacters: number) {
+    this.freeCharacters = maxCharacters
+  }
+
+  add(line: string): void {
+    this.lines.push(line)
+    this.freeCharacters -= line.length
+    for (; this.freeCharacters < 0; this.dropped++) this.freeCharacters += (this.lines.shift() as string).length
+  }
+
+  all(): readonly string[] {
+    return [...this.lines]
+  }
+}

@@ -1,0 +1,53 @@
+// Decides which fields of a log line a debug bundle includes. A new text field stays out until it is listed here.
+import { IoError, type LogFields } from '@millrace/base'
+import type { LoggerName } from '@millrace/settings'
+
+const LEFT_OUT = '(left out)'
+const MAX_CHARACTERS = 500
+const MAX_ITEMS = 20
+const MAX_DEPTH = 2
+
+/** These fields have names, IDs, addresses, paths or states. */
+const NAME_FIELDS: ReadonlySet<string> = new Set(
+  `addresses advertised api clientId clusterId code commit directory directoryId file from group groups host incarnation
+  keys kind listener listeners logger mechanism operation path phase principal remote request resource role services
+  setting signal snapshot state subjects to topic topicId topics transactionalId validTo version`.split(/\s+/),
+)
+
+/**
+ * The broker and the controller write these fields themselves. In other loggers they can quote a token, a schema, a
+ * record, or a password that was typed as a user name.
+ */
+const ROLE_FIELDS: ReadonlySet<string> = new Set(['detail', 'problem', 'reason', 'user', 'why'])
+const ERROR_FIELDS: ReadonlySet<string> = new Set(['error', 'errors'])
+const ERROR_CODE = /^[A-Z][A-Z_]*$/
+
+/** Returns the numbers, the booleans and the listed texts of a line. Any other value is replaced by a marker. */
+export function shareableFields(fields: LogFields, logger: LoggerName | null): LogFields {
+  const isListed = (name: string, text: string): boolean =>
+    NAME_FIELDS.has(name) ||
+    (ERROR_FIELDS.has(name) && ERROR_CODE.test(text)) ||
+    (ROLE_FIELDS.has(name) && (logger === 'broker' || logger === 'controller'))
+  const select = (name: string, value: unknown, depth: number): unknown => {
+    if (value === null || value === undefined || typeof value === 'number' || typeof value === 'boolean') return value
+    if (typeof value === 'string') return isListed(name, value) ? value.slice(0, MAX_CHARACTERS) : LEFT_OUT
+    if (value instanceof Error) return shareableError(value)
+    if (!Array.isArray(value) || depth === MAX_DEPTH) return LEFT_OUT
+    const items = value.slice(0, MAX_ITEMS).map((item) => select(name, item, depth + 1))
+    return value.length > MAX_ITEMS ? [...items, LEFT_OUT] : items
+  }
+  return Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, select(name, value, 0)]))
+}
+
+/** Only the messages of I/O errors are included, because a parser's message can quote its input. */
+function shareableError(error: Error): unknown {
+  if (error instanceof IoError) return error.message.slice(0, MAX_CHARACTERS)
+  const { name, message, stack = '', code } = error as Error & { readonly code?: unknown }
+  const start = stack.indexOf(message)
+  return {
+    type: name,
+    code: typeof code === 'number' || (typeof code === 'string' && ERROR_CODE.test(code)) ? code : undefined,
+    message: LEFT_OUT,
+    stack: start < 0 ? null : stack.slice(start + message.length).match(/(?<=^ {4}at ).+/gm),
+  }
+}
