@@ -12,7 +12,6 @@ import {
   addRegistry,
   addConfig,
   addSecurity,
-  addLog,
   addBackup,
   addRestore,
   addChaos,
@@ -26,6 +25,7 @@ import { addGroup, addTransaction, addQuota, addAcl, addUser, addStreams } from 
 import { addCluster, addQuorum, addHealth, addDoctor, addChanges } from './command-line/cluster.ts'
 import { addClusterFile } from './command-line/cluster-file.ts'
 import { addCompletion } from './command-line/completion.ts'
+import { addDebug, addLog } from './command-line/debug.ts'
 import { addDisk } from './command-line/disks.ts'
 import { addMigrate } from './command-line/migrate.ts'
 import { addSchema } from './command-line/schemas.ts'
@@ -76,6 +76,7 @@ export function createProgram(): Command {
   addUser(program)
   addSecurity(program)
   addDoctor(program)
+  addDebug(program)
   addChanges(program)
   addLog(program)
   addBackup(program)

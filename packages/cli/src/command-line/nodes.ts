@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander'
 import { parseSize } from '../byte-sizes.ts'
 import { addChaosService } from './chaos-service.ts'
-import { alias, collect, positive, unsigned, withCluster, withConfirmation } from './options.ts'
+import { alias, collect, positive, unsigned, withCluster } from './options.ts'
 
 export function addServer(program: Command): void {
   program
@@ -174,14 +174,6 @@ export function addSecurity(program: Command): void {
       '\nIf the directory is already initialized, options default to its existing configuration,\nand the node certificates are renewed.',
     )
     .action(async (dir, options) => (await import('../commands/security-init.ts')).initSecurity(dir, options))
-}
-
-export function addLog(program: Command): void {
-  const log = program.command('log').description('repair partition logs')
-  withConfirmation(log.command('repair <directory>'), 'show what would be lost, without changing anything')
-    .description('repair the corrupt log in a partition directory that has no other replica; stop the node first')
-    .option('--json', 'print JSON')
-    .action(async (dir, options) => (await import('../commands/log-repair.ts')).repairLog(dir, options))
 }
 
 const AT = 'use the newest restore point that is not after this time, such as "2026-01-31 12:00" or "2 h ago"'

@@ -1,0 +1,39 @@
+import { type Admin, createClient } from '@millrace/client'
+import type { ConnectionSettings } from './client-settings.ts'
+
+const QUORUM_TIMEOUT_MS = 3_000
+/** A broker that relays a request waits 8 seconds for the other node. */
+const NODE_LIMITS = { requestTimeoutMs: 15_000, retryTimeoutMs: 2_000 }
+
+/**
+ * Returns the IDs of all brokers and controllers, including those that are down. If the quorum cannot be described,
+ * the controllers are those that a broker's settings name, and `onIncomplete` gets the reason.
+ */
+export async function findNodes(admin: Admin, onIncomplete: (error: Error) => void): Promise<readonly number[]> {
+  const brokers = (await admin.describeCluster({ includeFenced: true })).brokers.map(({ id }) => id)
+  const controllers = await admin.quorum.describe({ timeoutMs: QUORUM_TIMEOUT_MS }).then(
+    ({ voters, observers }) => [...voters, ...observers].map(({ id }) => id),
+    (error: Error) => {
+      onIncomplete(error)
+      return configuredVoters(admin, brokers)
+    },
+  )
+  return [...new Set([...brokers, ...controllers])].sort((a, b) => a - b)
+}
+
+async function configuredVoters(admin: Admin, brokers: readonly number[]): Promise<readonly number[]> {
+  const requests = brokers.map((id) => admin.brokerConfigs(id, { timeoutMs: QUORUM_TIMEOUT_MS }))
+  const settings = await Promise.any(requests).catch(() => [])
+  const voters = settings.find(({ name }) => name === 'controller.quorum.voters')?.value ?? ''
+  return Array.from(voters.matchAll(/(\d+)@/g), ([, id]) => Number(id))
+}
+
+/** Runs `use` with its own connections, so that a node that hangs does not delay the requests for the others. */
+export async function withOwnAdmin<T>(connection: ConnectionSettings, use: (admin: Admin) => Promise<T>): Promise<T> {
+  const client = createClient({ clientId: 'millrace-cli', ...NODE_LIMITS, ...connection })
+  try {
+    return await use(client.admin)
+  } finally {
+    await client.close()
+  }
+}
