@@ -7,6 +7,7 @@ export type Page =
   | 'balance'
   | 'controllers'
   | 'cores'
+  | 'debug'
   | 'disks'
   | 'backups'
   | 'restore'

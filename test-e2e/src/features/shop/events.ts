@@ -1,5 +1,6 @@
 // All events, and the pairs of them that may happen at once.
 import { seededRandom } from '../../harness/cluster/chance.ts'
+import { DEBUG_BUNDLE } from './debug-bundle.ts'
 import type { ShopEvent } from './event.ts'
 import { FAILOVER } from './failover.ts'
 import { MIGRATION } from './migration.ts'
@@ -13,6 +14,7 @@ export const EVENTS: readonly ShopEvent[] = [
   UPGRADE,
   ...TOPIC_EVENTS,
   ...SERVICE_EVENTS,
+  DEBUG_BUNDLE,
   MIGRATION,
   ...NODE_EVENTS,
   FAILOVER,
