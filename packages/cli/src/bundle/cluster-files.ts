@@ -30,7 +30,7 @@ export async function addClusterFiles(bundle: BundleContents, admin: Admin): Pro
   const features = await bundle.attempt('the feature levels', admin.features.describe(LIMITS))
   await bundle.attempt('the topics or their settings', addTopics(bundle, admin))
   // Without an active controller this request blocks its connection, so it is the last one.
-  const quorum = await bundle.attempt('the state of the quorum', admin.quorum.describe({ timeoutMs: 3_000 }))
+  const quorum = await bundle.attempt('the state of the quorum', admin.quorum.describe(LIMITS))
   bundle.addJson('cluster.json', { ...cluster, features, quorum })
 }
 

@@ -10,6 +10,7 @@ const NEVER_COLLECTED: readonly Omission[] = [
     what: 'records, schemas, credentials, keys, environment variables, command lines and the heap',
     why: 'They are never collected.',
   },
+  { what: 'the static settings of single listeners (listener.name.*)', why: 'They have credentials.' },
   { what: 'the log fields that are marked "(left out)"', why: 'They are not known to be safe to share.' },
   { what: 'CPU profiles of the console and the schema registry', why: 'They run in another process than the node.' },
 ]

@@ -46,7 +46,9 @@ function addReport(bundle: BundleContents, id: number, { status, settings, activ
 /** Adds the series whose labels are all listed, after a comment with the time, from which readers compute rates. */
 export function addListedMetrics(bundle: BundleContents, path: string, text: string): void {
   const { listed = [], unlisted = [] } = Object.groupBy(text.trimEnd().split('\n'), (line) =>
-    line.startsWith('#') || line.matchAll(LABEL).every(([, name = '']) => LABELS.has(name)) ? 'listed' : 'unlisted',
+    line.startsWith('#') || [...line.matchAll(LABEL)].every(([, name = '']) => LABELS.has(name))
+      ? 'listed'
+      : 'unlisted',
   )
   bundle.addLines(path, [`# Taken at ${new Date().toISOString()}`, ...listed])
   bundle.addUnlisted(

@@ -40,7 +40,7 @@ export function addDebug(program: Command): void {
     .description('write the settings, metrics, findings, recent log lines and CPU profiles of all nodes to an archive')
     .option('-o, --output <file>', 'output file (default: millrace-bundle-TIME.tar.gz)')
     .addOption(
-      durationOption('--profile', 'length of the CPU profiles, or 0 for none', {
+      durationOption('--profile', 'length of the CPU profiles, whose start pauses each node briefly; 0 for none', {
         min: '0s',
         max: '1m',
         fallback: '10s',

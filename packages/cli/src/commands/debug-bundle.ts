@@ -60,8 +60,11 @@ async function collect(
   const ids = options.node ?? (await findNodes(admin, (error) => bundle.addMissing('the list of controllers', error)))
   const profiling = profileMs === 0 ? '' : `, with a CPU profile of ${durationText(profileMs)}`
   note(`Collecting from ${pluralize(ids.length, 'node')}${profiling}.`)
-  // The checks come first, because they would otherwise report the pause at the start of a profile.
-  const findings = await bundle.attempt('the findings of millrace doctor', runChecks(options))
+  // These come first, because they would otherwise show the pause at the start of a profile.
+  const [findings] = await Promise.all([
+    bundle.attempt('the findings of millrace doctor', runChecks(options)),
+    withOwnAdmin(connection, (own) => addClusterFiles(bundle, own)),
+  ])
   if (findings !== null) addFindings(bundle, findings)
   const addNode = async (id: number): Promise<readonly number[]> => {
     try {
@@ -74,9 +77,5 @@ async function collect(
       return []
     }
   }
-  const [collected] = await Promise.all([
-    Promise.all(ids.map(addNode)),
-    withOwnAdmin(connection, (own) => addClusterFiles(bundle, own)),
-  ])
-  return collected.flat()
+  return (await Promise.all(ids.map(addNode))).flat()
 }

@@ -147,3 +147,11 @@ describe('the metadata level', () => {
     expect(hasSplitDecisions(cluster.committed)).toBe(splits)
   })
 })
+
+test('the name of a cluster raises no level, and is not copied by a restore', () => {
+  const cluster = { kind: 'broker', name: '' } as const
+  const lost = imageOf(['cluster.name', 'log.retention.ms'].map((name) => configRecord(cluster, name, '1')))
+  const restored = imageOf([...restoredClusterRecords(lost, createImage(), { nowMs: 0, laterOwners: 1 })])
+  expect(metadataLevel(lost)).toBe(1)
+  expect([...restored.configs(cluster).keys()].sort()).toEqual(['log.retention.ms', 'producer.id.first'])
+})

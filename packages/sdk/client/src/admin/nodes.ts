@@ -91,7 +91,7 @@ export class NodeAdmin {
 
   /**
    * Profiles a node for up to a minute, and returns the content of a `.cpuprofile` file. If the node is already being
-   * profiled, the call returns that profile.
+   * profiled, the call returns that profile. The start pauses the node for some hundred milliseconds.
    */
   async profile(nodeId: number, durationMs: number, options: CallOptions = {}): Promise<object> {
     check('admin.nodes.profile', NODES.profile, { nodeId, durationMs, options })
