@@ -112,7 +112,20 @@ class ProcessSocket implements ClientSocket {
     this.socket.uncork()
   }
 
-  destroy(): void {
+  destroy({ reset } = { reset: false }): void {
+    if (reset && this.socket.writable) resetOnClose(this.socket)
     this.socket.destroy()
   }
+}
+
+interface SocketHandle {
+  close: unknown
+  readonly reset?: unknown
+}
+
+/** Node's `resetAndDestroy` throws for a TLS socket, so this uses the TCP handle. Other streams close as usual. */
+function resetOnClose(socket: Duplex): void {
+  const handle = (Reflect.get(socket, '_handle') ?? {}) as SocketHandle
+  const tcp = (Reflect.get(handle, '_parent') ?? handle) as SocketHandle
+  if (typeof tcp.reset === 'function') tcp.close = tcp.reset
 }

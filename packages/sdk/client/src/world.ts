@@ -40,7 +40,8 @@ export interface ClientTimer {
 export interface ClientSocket {
   /** `written` is called when the operating system has all parts, or with an error. */
   write(parts: readonly Uint8Array[], written?: (error?: Error | null) => void): void
-  destroy(): void
+  /** With `reset`, the operating system also discards the bytes that it has not delivered yet. */
+  destroy(options?: { readonly reset: boolean }): void
 }
 
 export interface SocketHandler {

@@ -78,6 +78,8 @@ export class Connection {
   private readonly connecting = Promise.withResolvers<void>()
   /** When the broker rejected the client, in milliseconds of the client's clock: another attempt would have the same result. */
   rejectedAt = Number.NEGATIVE_INFINITY
+  /** Whether requests in flight are withdrawn at the end. Otherwise TCP can deliver them minutes later. */
+  withdrawsRequests = false
   /** The number of responses received. */
   private responses = 0
   private respondedAt = Number.NEGATIVE_INFINITY
@@ -380,7 +382,7 @@ export class Connection {
     if (this.failure !== null) return
     this.failure = withOrigin(error, { broker: this.name, wasConnected: this.connected })
     this.broken.reject(error)
-    this.socket.destroy()
+    this.socket.destroy({ reset: this.withdrawsRequests && this.waiting.length > 0 })
     const isClosed = error instanceof ClosedError
     if (this.connected && !isClosed) this.options.telemetry.connection({ broker: this.name, state: 'lost', error })
     const held = this.held?.splice(0) ?? []

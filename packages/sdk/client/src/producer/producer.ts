@@ -102,7 +102,10 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
       released: () => this.intake.admit(),
       transactional,
       signal,
-      beforeRequest: () => this.checkMayWrite(mayWrite),
+      beforeRequest: (connection) => {
+        this.checkMayWrite(mayWrite)
+        connection.withdrawsRequests = options.mayWrite !== undefined
+      },
     })
     const chooser = new PartitionChooser(cluster.world, partitioner, (topic, partition) =>
       sender.hasOpenBatch(topic, partition),

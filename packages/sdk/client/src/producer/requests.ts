@@ -60,7 +60,7 @@ export interface RequestDeps {
   /** Aborted when the producer is closed. */
   readonly signal: AbortSignal
   /** Called right before a request is sent. If it throws, the batches fail with its error. */
-  readonly beforeRequest: () => void
+  readonly beforeRequest: (connection: Connection) => void
 }
 
 /** Sends batches as Produce requests and returns the response for each of them. */
@@ -72,7 +72,7 @@ export class ProduceRequests {
   private readonly size: RequestSize
   private readonly ids: ProducerIds | null
   private readonly signal: AbortSignal
-  private readonly beforeRequest: () => void
+  private readonly beforeRequest: RequestDeps['beforeRequest']
   /** With acks 0: the last connection to each broker. The broker signals an error only by closing it. */
   private readonly unanswered = new Map<number, Connection>()
   /** With acks 0: the brokers that have closed a connection. They are asked for responses until they accept a request, so that a denial is reported. */
@@ -119,7 +119,7 @@ export class ProduceRequests {
       await before
       const connection = await this.cluster.adoptOrConnect(this.pool, leader)
       this.size.adaptTo(connection.version(ProduceApi))
-      this.beforeRequest()
+      this.beforeRequest(connection)
       for (const { batch } of batches) batch.attempted()
       const refusal = this.refuseOversized(request)
       if (refusal !== null) return refusal

@@ -11,7 +11,7 @@ import { PartitionSequence, ProducerIdentity, type ProducerIds } from './idempot
 import type { ProducerSettings } from './options.ts'
 import { type PartitionLog, PartitionQueue } from './partition-queue.ts'
 import { RequestSize } from './request-size.ts'
-import { type PartitionResponse, ProduceRequests, type SentBatch, WRITTEN } from './requests.ts'
+import { type PartitionResponse, ProduceRequests, type SentBatch, WRITTEN, type RequestDeps } from './requests.ts'
 
 /** The batches for the next request to a broker. */
 interface NextRequest {
@@ -28,7 +28,7 @@ export interface SenderHooks {
   /** Aborted when the producer is closed. */
   readonly signal: AbortSignal
   /** Called right before a request is sent. If it throws, the batches fail with its error. */
-  readonly beforeRequest: () => void
+  readonly beforeRequest: RequestDeps['beforeRequest']
 }
 
 /** Metadata is refreshed at this share of its maximum age, so that the records of a busy producer never wait for it. */

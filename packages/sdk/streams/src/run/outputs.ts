@@ -120,6 +120,8 @@ interface AtLeastOnceDeps {
   readonly world: World
   readonly client: Client
   readonly group: WorkGroup
+  /** It is aborted when another worker may be about to own the task. */
+  readonly dropped: AbortSignal
 }
 
 export class AtLeastOnce implements Outputs {
@@ -128,7 +130,7 @@ export class AtLeastOnce implements Outputs {
   private readonly mayWrite: () => boolean
   private readonly producer: Producer
 
-  constructor({ world, client, group }: AtLeastOnceDeps, batching: Batching = {}) {
+  constructor({ world, client, group, dropped }: AtLeastOnceDeps, batching: Batching = {}) {
     this.world = world
     this.group = group
     this.mayWrite = group.lease()
@@ -139,6 +141,8 @@ export class AtLeastOnce implements Outputs {
       mayWrite: this.mayWrite,
       ...batching,
     })
+    // This also withdraws the requests that a network partition holds up.
+    dropped.addEventListener('abort', () => void this.producer.close({ timeoutMs: 0 }), { once: true })
   }
 
   async begin(): Promise<void> {

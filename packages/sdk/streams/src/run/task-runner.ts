@@ -150,7 +150,7 @@ export class TaskRunner {
     const outputs =
       settings.guarantee === 'exactlyOnce'
         ? new ExactlyOnce(client, topology.name, id, batching)
-        : new AtLeastOnce(this.deps, batching)
+        : new AtLeastOnce({ ...this.deps, dropped: this.dropping.signal }, batching)
     try {
       // Fence first, so that no other worker changes what is read next.
       await outputs.begin()

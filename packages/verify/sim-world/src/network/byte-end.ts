@@ -110,6 +110,11 @@ export class ConnectorEnd extends ByteEnd {
     this.out.send([])
   }
 
+  reset(): void {
+    this.close()
+    this.out.reset(CUT_SHORT)
+  }
+
   connected(): void {
     this.isOpen = true
     this.handler?.opened()

@@ -122,6 +122,11 @@ export class Pipe {
     this.hangUp(streamEnd)
   }
 
+  /** The sending process has reset its socket, so the kernel does not retransmit what a partition has held up. */
+  reset(streamEnd: StreamEnd): void {
+    this.sever(streamEnd, this.deps.link.isPartitioned ? 0 : 100)
+  }
+
   /** The receiving socket was closed: data in flight is dropped. */
   discard(): void {
     this.isDiscarding = true

@@ -43,6 +43,8 @@ export class ClientProcess implements ClientWorld {
   readonly incarnation: Incarnation
   /** How long the process was paused, in milliseconds. Its promises may take that much longer. */
   stalledMs = 0
+  /** It is called right before the process sends a request. */
+  onRequest: ((request: readonly Uint8Array[]) => void) | null = null
   private readonly deps: ProcessDeps
   private readonly clock: ProcessClock
   private readonly timers: SimTimers
@@ -153,6 +155,7 @@ export class ClientProcess implements ClientWorld {
     const errors = errorsPer1000() > 0 ? new ResponseErrors(this.errors, this.deps) : null
     const socket = new SimSocket(this.deps.streams?.() ?? this.streams, to, handler, {
       errors,
+      sending: (request) => this.onRequest?.(request),
       ended: (one) => this.open.delete(one),
     })
     this.open.set(socket, `a connection to ${formatAddress(to)}`)

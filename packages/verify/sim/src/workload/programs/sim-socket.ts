@@ -1,9 +1,11 @@
 import type { Address, ByteStream, ByteStreams } from '@millrace/base'
 import type { ClientSocket, SocketHandler } from '@millrace/client/internal'
+import { ConnectorEnd } from '@millrace/sim-world'
 import type { ResponseErrors } from './response-errors.ts'
 
 /** What a socket of the client reports to its process. */
 export interface SocketEvents {
+  readonly sending: (request: readonly Uint8Array[]) => void
   readonly ended: (socket: SimSocket) => void
   /** Null if the responses of brokers are passed on as they are. */
   readonly errors: ResponseErrors | null
@@ -34,13 +36,15 @@ export class SimSocket implements ClientSocket {
 
   write(parts: readonly Uint8Array[], written?: (error?: Error | null) => void): void {
     if (!this.isDestroyed) this.events.errors?.onRequest(parts)
+    this.events.sending(parts)
     this.stream.write(parts, () => written?.(this.isDestroyed ? new Error('the socket was destroyed') : null))
   }
 
-  destroy(): void {
+  destroy({ reset } = { reset: false }): void {
     if (this.isDestroyed) return
     this.isDestroyed = true
-    this.stream.close()
+    if (reset && this.stream instanceof ConnectorEnd) this.stream.reset()
+    else this.stream.close()
   }
 
   private closed(why: string): void {
