@@ -48,6 +48,25 @@ export async function readLogs(client: Client, task: TaskScope): Promise<Logs> {
   return new Map(await Promise.all(topics.map(read)))
 }
 
+/**
+ * Throws while a changelog has an open transaction, as a worker with `exactlyOnce` can leave it to one that cannot abort
+ * it. A restore ends at that transaction, and so would miss all changes that are written after it.
+ */
+export function checkNoTransaction({ topology, subTopology }: TaskScope, logs: Logs): void {
+  for (const topic of subTopology.stores.map((store) => changelogTopic(topology.name, store))) {
+    const { stable = 0, latest = 0 } = logs.get(topic) ?? {}
+    if (stable < latest)
+      throw new MillraceError(
+        'REQUEST_REFUSED',
+        `The task waits for the open transaction at offset ${stable} of ${topic}.`,
+        {
+          retriable: true,
+          fix: 'It continues when the brokers have aborted that transaction, after about a minute.',
+        },
+      )
+  }
+}
+
 export function leaderless(topic: string, partition: number): MillraceError {
   return new MillraceError('REQUEST_REFUSED', `Partition ${partition} of topic ${topic} currently has no leader.`, {
     retriable: true,

@@ -4,7 +4,7 @@ import { type SubTopology, taskId } from '../graph/topology.ts'
 import type { InputWatch } from './input-watch.ts'
 import { AtLeastOnce, ExactlyOnce, type Outputs } from './outputs.ts'
 import { startOffsetsById } from './changelog-start-offsets.ts'
-import type { TaskScope } from './logs.ts'
+import { checkNoTransaction, type TaskScope } from './logs.ts'
 import { lostTombstones, uncheckedTopics } from './lost-tombstones.ts'
 import { processedRecord } from './processed-offsets.ts'
 import { offsetsToCommit } from './progress.ts'
@@ -199,6 +199,7 @@ export class TaskRunner {
     const { gracePeriods, committed } = await checkTask(this.deps, (other) => this.fence(other))
     const { position } = state
     const facts = await readResumeFacts(client, { ...task, committed, position, since: history.since, onOutOfRange })
+    if (!isTransactional) checkNoTransaction(task, facts.logs)
     const decided = decideResumption(facts)
     const found = { ...decided, version, unchecked: await uncheckedTopics({ ...task, progress: decided }) }
     const outputs = this.withProcessedOffsets(given, found)

@@ -71,3 +71,30 @@ it('a commit waits for a slow rebalance, so that the worker neither stops nor re
   await Promise.race([cluster.caughtUp('visits', { timeoutMs: 60_000 }), worker.finished])
   expect(await cluster.records('counts', { value: json() })).toMatchObject([{ value: { n: 1 } }])
 })
+
+it('a transaction that a worker with exactlyOnce has left open hides no later state', async () => {
+  const visits = [{ key: 'ada', value: 'home' }]
+  await using cluster = await startCluster({ topics: { visits: { records: visits } }, timeoutMs: 60_000 })
+  const start = async () =>
+    startWorker(cluster, visitCounts(), { stateDir: await stateFolder(), guarantee: 'atLeastOnce' })
+  const first = await start()
+  await cluster.caughtUp('visits')
+  const topic = visitCounts().describe('json').internalTopics[0]?.name ?? ''
+  await using zombie = cluster.client.producer({ transactionalId: 'zombie' })
+  const [opened, timeout] = [Promise.withResolvers<unknown>(), Promise.withResolvers<void>()]
+  const aborted = zombie.transaction(async (transaction) => {
+    opened.resolve(await transaction.send({ topic, key: 'ada', value: null }))
+    await timeout.promise
+  })
+  await opened.promise
+  await cluster.send('visits', visits)
+  await cluster.caughtUp('visits')
+  await first.close()
+  await using second = await start()
+  const hasTried = () => second.tasks.some(({ state, error }) => state === 'running' || error !== null)
+  await expect.poll(hasTried, { timeout: 60_000 }).toBe(true)
+  timeout.reject(new Error('timed out'))
+  await expect(aborted).rejects.toThrow('timed out')
+  await cluster.send('visits', visits)
+  expect((await cluster.records('counts', { count: 3, value: json() })).at(-1)?.value).toEqual({ n: 3 })
+})
