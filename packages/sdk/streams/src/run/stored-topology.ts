@@ -72,6 +72,7 @@ export async function checkTopology(client: Client, given: Topology, options: St
         { version: own, newest: versionNumber(stored) },
         'a newer version of the application is running, and keeps its tasks',
       )
+    else await addKeyFormats(client, stored, description)
     await prepare?.()
     return { topology, version: own, history: historyUntil(own, stored.history) }
   }
@@ -85,12 +86,21 @@ export async function checkTopology(client: Client, given: Topology, options: St
   return { topology, version: versionNumber(next), history: next.history }
 }
 
+/** Earlier releases do not store the key formats, with which the next version must be compared. */
+async function addKeyFormats(client: Client, stored: StoredVersion, { keyFormats }: Description): Promise<void> {
+  if (keyFormats !== undefined && stored.description.keyFormats === undefined)
+    await store(client, { ...stored, description: { ...stored.description, keyFormats } })
+}
+
 /** Stores a running version again, if the cluster was restored to a point before its first start. Rejects if the restore has lost its state. */
 export async function storeAgain(client: Client, { topology, version, history }: Versions): Promise<void> {
   const { stored, description } = await compareWithStored(client, topology)
   const refusals = stored === null ? await lostInRestore(client, description) : []
   if (refusals.length > 0) throw incompatibleError(`${topology.name} cannot continue`, refusals)
-  if (stored === null || versionNumber(stored) < version) await store(client, { description, history })
+  if (stored !== null && versionNumber(stored) >= version) return
+  // The history and the commits of the running workers refer to this number.
+  const next = nextVersion(description, stored, () => Infinity)
+  await store(client, { description: { ...next.description, version }, history })
 }
 
 /** For an application without a stored version. Topics that a backup does not cover come back empty with their IDs, so a task would not miss its state. */
