@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import type { NewOffset } from '@millrace/client'
 import { stateSignature } from '../graph/difference.ts'
 import type { History } from '../graph/history.ts'
+import type { Node } from '../graph/node.ts'
 import { changelogTopic, inputsOf, subTopologyName, type SubTopology, storesOf } from '../graph/topology.ts'
 import type { StoreSpec } from '../task/store.ts'
 import type { Logs, TaskScope } from './logs.ts'
@@ -23,6 +24,8 @@ export interface CommittedStartOffsets {
   readonly startOffsets: ChangelogStartOffsets | null
   /** The stores of steps that these commits did not have. */
   readonly added?: readonly string[]
+  /** As in `StepContext`. */
+  readonly adopting?: readonly string[]
 }
 
 interface StoreFacts extends CommittedStartOffsets, TaskScope {
@@ -43,15 +46,26 @@ export function committedStartOffsets(
     .toSorted((a, b) => (b.at ?? 0) - (a.at ?? 0))
   const found: Record<string, number> = {}
   const added: string[] = []
+  const adopting: string[] = []
   for (const step of subTopology.steps)
-    for (const { name, owner = step.name } of step.stores) {
-      const id = ids.get(name) ?? ''
-      const last = decidingCommit(subTopology, { step: step.name, id }, commits)
-      const start = (last?.version ?? Infinity) < (since[owner] ?? 0) ? undefined : last?.startOffsets?.[id]
+    for (const { name, owner } of step.stores) {
+      const [id, first] = [ids.get(name) ?? '', since[owner ?? step.name] ?? 0]
+      let last = decidingCommit(subTopology, { step: step.name, id }, commits)
+      if (owner !== undefined) {
+        const tables = upstreamNodes(subTopology, step.name).flatMap(storesOf)
+        last = latestCommit(
+          tables.map((table) => ids.get(table.name) ?? ''),
+          last,
+          commits,
+        )
+        // An earlier release has emitted rows without recording them, for all steps that its version had.
+        if ((last?.version ?? 0) >= first && (last?.adopting?.includes(name) ?? true)) adopting.push(name)
+      }
+      const start = (last?.version ?? Infinity) < first ? undefined : last?.startOffsets?.[id]
       if (start !== undefined) found[id] = start
       else if (last !== undefined) added.push(name)
     }
-  return { startOffsets: Object.keys(found).length + added.length === 0 ? null : found, added }
+  return { startOffsets: Object.keys(found).length + added.length === 0 ? null : found, added, adopting }
 }
 
 type TopicCommit = CommitMetadata & { readonly topic: string }
@@ -62,7 +76,9 @@ function decidingCommit(
   { step, id }: { readonly step: string; readonly id: string },
   commits: readonly TopicCommit[],
 ): TopicCommit | undefined {
-  const feeding = upstreamTopics(subTopology, step)
+  const feeding = new Set(
+    upstreamNodes(subTopology, step).flatMap((node) => (node.kind === 'source' ? node.topic : [])),
+  )
   const has = ({ startOffsets = {} }: TopicCommit): boolean => id in startOffsets
   // Without a version, the commit of a topic that is no longer read may belong to an earlier step with this name.
   const found = commits.find((one) => has(one) && (one.version !== undefined || feeding.has(one.topic)))
@@ -75,11 +91,26 @@ function decidingCommit(
   return commits.find((one) => one.startOffsets !== undefined && (has(one) || topics.has(one.topic)))
 }
 
-function upstreamTopics({ nodes }: SubTopology, step: string): ReadonlySet<string> {
+/**
+ * Returns the newest commit that shares one of these stores with `commit`. The offset of a former input keeps its
+ * metadata, but the record of emitted rows that it lists is stale once their tables have been committed without it.
+ */
+function latestCommit(
+  ids: readonly string[],
+  commit: TopicCommit | undefined,
+  commits: readonly TopicCommit[],
+): TopicCommit | undefined {
+  const shared = ids.filter((id) => commit?.startOffsets?.[id] !== undefined)
+  // The commit of an older version can only seem newer, because the clocks of the workers differ.
+  const later = commits.filter(({ version = 0 }) => version >= (commit?.version ?? 0))
+  return later.find(({ startOffsets = {} }) => shared.some((id) => id in startOffsets)) ?? commit
+}
+
+function upstreamNodes({ nodes }: SubTopology, step: string): Node[] {
   const names = new Set([step])
   for (const node of nodes.toReversed())
     if (names.has(node.name)) for (const input of inputsOf(node)) names.add(input.node)
-  return new Set(nodes.flatMap((node) => (node.kind === 'source' && names.has(node.name) ? [node.topic] : [])))
+  return nodes.filter(({ name }) => names.has(name))
 }
 
 /** Determines which range of each changelog belongs to the current steps. */

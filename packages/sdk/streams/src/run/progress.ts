@@ -8,7 +8,6 @@ import { type CommitOrigin, type CommittedStartOffsets, committedStartOffsets } 
 import {
   readCommitMetadata,
   type ChangelogHashes,
-  type CommitMetadata,
   encodeMetadata,
   readWatermarks,
   wasSetManually,
@@ -18,7 +17,6 @@ import {
 export interface Progress extends CommittedStartOffsets {
   readonly offsets: readonly InputPosition[]
   readonly times: TaskCommit['times']
-  readonly adopting?: TaskCommit['adopting']
   /** The `TableSchemas` with which the stored rows were read. */
   readonly schemas?: Readonly<Record<string, string | undefined>>
   /** The IDs of its input topics. */
@@ -72,31 +70,17 @@ export function committedState(
   partition: number,
   committed: readonly NewOffset[],
   since: History['since'] = {},
-): Pick<Progress, 'times' | 'committed' | 'committedAt' | 'adopting' | 'schemas'> & CommittedStartOffsets {
+): Pick<Progress, 'times' | 'committed' | 'committedAt' | 'schemas'> & CommittedStartOffsets {
   const here = committed.filter((one) => one.partition === partition)
   const own = here.filter((one) => readsTopic(subTopology, one.topic))
   const ats = own.flatMap((one) => readCommitMetadata(one).at ?? [])
   return {
     ...committedStartOffsets(subTopology, here, since),
     times: Object.fromEntries(own.flatMap((one) => timesOfSources(subTopology, one))),
-    adopting: adoptingStores(subTopology, own.length === 0 ? [{}] : own.map(readCommitMetadata), since),
     schemas: Object.fromEntries(own.map((one) => [one.topic, readCommitMetadata(one).schema])),
     committedAt: ats.length === 0 ? null : Math.max(...ats),
     committed: own.length > 0 ? (own.every(wasSetManually) ? 'set' : 'own') : committed.length > 0 ? 'others' : 'none',
   }
-}
-
-/** An earlier release has emitted rows without recording them, for all steps that its version of the application had. */
-function adoptingStores(
-  { stores }: SubTopology,
-  commits: readonly CommitMetadata[],
-  since: History['since'],
-): string[] {
-  return stores.flatMap(({ name, owner: step }) => {
-    const isIncomplete = ({ adopting, version = 0 }: CommitMetadata): boolean =>
-      step !== undefined && version >= (since[step] ?? 0) && (adopting?.includes(name) ?? true)
-    return commits.some(isIncomplete) ? [name] : []
-  })
 }
 
 /** The sources of a topic are numbered, so their names change when a new version adds or removes one. Such a source gets the lowest watermark of the topic. */
