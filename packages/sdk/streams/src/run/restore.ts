@@ -62,6 +62,9 @@ interface Missing extends Changelog {
 /** Restores the state of a task to its last commit, by replaying the changelog records that it lacks. */
 export async function restore(context: RestoreContext): Promise<void> {
   const { subTopology, state, progress } = context
+  // The stores of other versions would keep their disk space, and make every new standby seem to lag by their changes.
+  for (const store of Object.keys(state.position.changelogs))
+    if (subTopology.stores.every(({ name }) => name !== store)) await state.clear(store)
   if (subTopology.stores.length === 0) return
   const startedAt = context.world.wallMs()
   const missing = await prepare(context, startedAt)

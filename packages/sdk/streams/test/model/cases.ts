@@ -199,10 +199,8 @@ export function faultsOf(one: Case, seed: number): string[] {
       ...(failures.areDrawn && { limits: (topic: string) => failures.limits(topic) }),
     }).live()
     const found = rowsAsText(resultsOf(outcome), program.kind)
-    const [missing, extra] = [without(expected, found), without(found, expected)]
     return [
-      ...missing.map((row) => `${how}: missing ${row}`),
-      ...extra.map((row) => `${how}: extra ${row}`),
+      ...differences(expected, found).map((line) => `${how}: ${line}`),
       ...outcome.failed.filter((message) => !failures.explains(message)).map((message) => `${how}: ${message}`),
     ]
   })
@@ -239,6 +237,13 @@ function idOf(key: string | null, { start, end }: Partial<Bounds>): string {
 function asText({ key, value }: Row): string {
   const fields = Object.entries(value ?? {}).filter(([, field]) => field !== undefined)
   return `${key}: ${JSON.stringify(Object.fromEntries(fields.sort(([a], [b]) => (a < b ? -1 : 1))))}`
+}
+
+export function differences(expected: readonly string[], found: readonly string[]): string[] {
+  return [
+    ...without(expected, found).map((row) => `missing ${row}`),
+    ...without(found, expected).map((row) => `extra ${row}`),
+  ]
 }
 
 /** What is in a list more often than in another one. */

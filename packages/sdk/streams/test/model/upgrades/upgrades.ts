@@ -8,7 +8,7 @@ import { schemaRegistry } from '@millrace/registry'
 import * as streams from '@millrace/streams'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { connectionFor, LOG } from '../../run/application.ts'
-import { without } from '../cases.ts'
+import { differences } from '../cases.ts'
 import { Random } from '../random.ts'
 import {
   buildApp,
@@ -64,6 +64,15 @@ export async function runUpgrades(
   }
 }
 
+/** Local stores that no step has would take disk space for ever, and count in the placement of tasks. */
+function findLeftovers(worker: streams.Worker): string[] {
+  return [...worker['runners'].values()].flatMap(({ id, running, subTopology }) =>
+    Object.keys(running?.state.position.changelogs ?? {})
+      .filter((store) => subTopology.stores.every(({ name }) => name !== store))
+      .map((store) => `${id} still has the store ${store}`),
+  )
+}
+
 class Upgrades {
   private readonly report: UpgradeReport = { story: [], faults: [] }
   private readonly cluster: TestCluster
@@ -80,12 +89,15 @@ class Upgrades {
   private checksOutput = true
   private version: Version
   private disk = 0
+  private readonly changesInputs: boolean
+  private additions = 0
 
   constructor(cluster: TestCluster, seed: number, options: UpgradeOptions & { readonly directory: string }) {
     this.cluster = cluster
     this.name = `up${seed}`
     this.random = new Random(seed)
     this.options = options
+    this.changesInputs = seed % 2 === 0
     const registry = schemaRegistry({ url: cluster.registry, connection: cluster.connection })
     this.formats = SCHEMAS.map((schema) => registry.avro<Item>({ schema }))
     this.version = { ...firstVersion(this.random), ...(options.release && { readsHeaders: false }) }
@@ -93,22 +105,37 @@ class Upgrades {
 
   async run(): Promise<UpgradeReport> {
     const { cluster, name, report, options } = this
-    const topics = ['items', 'rates', 'orders', 'limits', 'out']
+    const topics = ['items', 'rates', 'orders', 'limits', 'views', 'out']
     await cluster.client.admin.createTopics(
       topics.map((topic) => ({ name: `${name}.${topic}`, partitions: topic === 'out' ? 1 : 2 })),
     )
     await this.work(options.release ?? PRESENT, KEYS)
     if (options.release !== undefined) {
       // The task moves back and forth, as in a rolling upgrade of the library.
-      for (const library of [PRESENT, options.release, PRESENT]) await this.work(library, this.someKeys())
+      for (const library of [PRESENT, options.release, PRESENT]) {
+        await this.changeInputs()
+        await this.work(library, this.someKeys())
+      }
       this.checksOutput = !hasJoin(this.version)
     }
     for (let left = UPGRADES; left > 0 && report.faults.length === 0; left--) {
+      await this.changeInputs()
       await this.upgrade()
       // A row whose function reads headers is computed again only when it is written.
       await this.work(PRESENT, this.version.readsHeaders ? KEYS : this.someKeys())
     }
     return report
+  }
+
+  /** The offsets of a removed input stay in the group. An operator sets those of an added one. */
+  private async changeInputs(): Promise<void> {
+    if (!this.changesInputs) return
+    const { cluster, name } = this
+    const hasViews = !this.version.hasViews
+    this.version = { ...this.version, hasViews }
+    const offsets = [0, 1].map((partition) => ({ topic: `${name}.views`, partition, offset: 0 }))
+    // The second time, the input comes back with the offsets that it has left.
+    if (hasViews && ++this.additions !== 2) await cluster.client.admin.groups.alterOffsets(name, offsets)
   }
 
   private someKeys(): string[] {
@@ -164,15 +191,11 @@ class Upgrades {
     let faults: string[] = []
     for (let left = options.polls ?? 300; left > 0; left--) {
       await Promise.race([worker.finished, cluster.caughtUp(this.name)])
-      const found = await this.found(worker)
-      faults = [
-        ...without(expected, found).map((line) => `missing ${line}`),
-        ...without(found, expected).map((line) => `extra ${line}`),
-      ]
+      faults = differences(expected, await this.found(worker))
       if (faults.length === 0) break
       await sleep(100)
     }
-    report.faults.push(...faults)
+    report.faults.push(...faults, ...(library === PRESENT ? findLeftovers(worker) : []))
   }
 
   private async write(keys: readonly string[]): Promise<void> {

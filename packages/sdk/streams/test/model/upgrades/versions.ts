@@ -48,6 +48,8 @@ export interface Version {
   readonly readsHeaders: boolean
   /** Whether the aggregate of the stream, which has object keys, is joined with a table. */
   readonly isLimited: boolean
+  /** Whether a stream looks the items up, which gives their tasks one more input. */
+  readonly hasViews: boolean
   /** How often each step was renamed. */
   readonly names: Readonly<Record<StepName, number>>
 }
@@ -68,6 +70,7 @@ export function firstVersion(random: Random): Version {
     stages: Array.from({ length: random.int(0, 2) }, () => randomStage(random)),
     readsHeaders: random.chance(0.2),
     isLimited: random.chance(0.4),
+    hasViews: false,
     names: { items: 0, groups: 0, referring: 0, totals: 0 },
   }
 }
@@ -114,6 +117,7 @@ export function buildApp(
   const named = version.names.items === 0 ? {} : { name: stepName(version, 'items') }
   const rates = app.table(`${name}.rates`, { value: json<number>() })
   let items = app.table(`${name}.items`, { value, ...named })
+  if (version.hasViews) app.stream(`${name}.views`).join('viewed', items, {}, (_, item) => item)
   for (const [at, { kind, n }] of version.stages.entries())
     if (kind === 'filter') items = items.filter((item) => passes(item, n))
     else if (kind === 'map') items = items.map((item) => changed(item, n))
