@@ -286,8 +286,17 @@ export class TaskLoop implements Disposable {
       this.counts.records++
       this.bytes += record.value?.length ?? 0
       this.hasProcessed = true
+      if (this.task.fanOut.isPaused) return this.finishFanOut().then(() => true)
     } while (this.turn.step())
     return true
+  }
+
+  private async finishFanOut(): Promise<void> {
+    for (const { fanOut } = this.task; fanOut.isPaused; fanOut.resume()) {
+      await nextTurn(this.deps.world)
+      this.turn.begin()
+    }
+    this.advance()
   }
 
   private async commit({ mayProcess = false } = {}): Promise<void> {

@@ -26,10 +26,11 @@ export function filter<K, V>(keep: RecordFunction<K, V, boolean>): OperatorFacto
 export function flatMap<K, V, R>(change: RecordFunction<K, V, Iterable<R>>): OperatorFactory {
   return (context) => {
     const emit = context.output()
+    const emitValue = (row: Row, value: R): void => emit(new Row(row.key, value, row))
     return (row) => {
       const values = change(row.value as V, row as Row<K, V>)
       refusePromise(values, 'the result')
-      for (const value of values) emit(new Row(row.key, value, row))
+      context.emitEach(row, values, emitValue)
     }
   }
 }

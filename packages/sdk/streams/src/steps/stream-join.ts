@@ -35,6 +35,7 @@ interface Side {
   readonly afterMs: number
   /** Whether an unmatched record is emitted. */
   readonly isOuter: boolean
+  readonly emitMatch: (row: Row, match: Item<unknown>) => void
 }
 
 /** Joins the records of two streams that have the same key and are within the join window. */
@@ -50,13 +51,16 @@ export class StreamJoinOperator {
 
   constructor(context: StepContext, join: StreamJoin) {
     const { stores, beforeMs, afterMs, kind } = join
-    const records = (store: string): Lists<unknown, unknown> => new Lists(context.store(store))
+    const side = (name: SideName, store: string): Pick<Side, 'records' | 'emitMatch'> => ({
+      records: new Lists(context.store(store)),
+      emitMatch: (row, match) => this.emitPair(row, name, match),
+    })
     this.context = context
     this.join = join
     this.spanMs = Math.max(1000, beforeMs + afterMs)
     this.sides = {
-      left: { records: records(stores[0]), beforeMs, afterMs, isOuter: kind !== 'inner' },
-      right: { records: records(stores[1]), beforeMs: afterMs, afterMs: beforeMs, isOuter: kind === 'outer' },
+      left: { ...side('left', stores[0]), beforeMs, afterMs, isOuter: kind !== 'inner' },
+      right: { ...side('right', stores[1]), beforeMs: afterMs, afterMs: beforeMs, isOuter: kind === 'outer' },
     }
     this.setTimer = closingTimers(context, {
       ...join,
@@ -70,12 +74,14 @@ export class StreamJoinOperator {
   readonly receive = (row: Row, input: number): void => {
     const side = input === 0 ? 'left' : 'right'
     const { key, value, timestamp: time } = row
-    const { records, beforeMs, afterMs, isOuter } = this.sides[side]
+    const { records, beforeMs, afterMs, isOuter, emitMatch } = this.sides[side]
     // Nothing equals a missing key, so the record has no match.
     if (key === null && value !== null && isOuter) return this.emitPair(row, side, null)
     if (isIncomplete(row, this.context)) return
     const isLate = time + afterMs < this.context.watermark()
-    const hasMatch = this.visitMatches(row, side, time - beforeMs, time + afterMs)
+    const matches = this.visitMatches(row, side, time - beforeMs, time + afterMs)
+    const hasMatch = matches.length > 0
+    if (hasMatch) this.context.emitEach(row, matches, emitMatch)
     // The matches of a late record may have expired, so it is never reported as unmatched.
     if (isLate) return hasMatch ? undefined : forwardLate(this.context, this.late, row)
     const start = this.startOf(time)
@@ -84,7 +90,7 @@ export class StreamJoinOperator {
     if (isOuter && !hasMatch) this.setTimer(time + afterMs + 1, key)
   }
 
-  private visitMatches(row: Row, side: SideName, from: number, to: number): boolean {
+  private visitMatches(row: Row, side: SideName, from: number, to: number): Item<unknown>[] {
     const other = this.sides[side === 'left' ? 'right' : 'left']
     // An older record is treated as expired, though its list may still exist: it was emitted as unmatched.
     const oldest = Math.max(from, this.context.watermark() - other.afterMs)
@@ -96,8 +102,7 @@ export class StreamJoinOperator {
     }
     for (let start = this.startOf(from); start <= to; start += this.spanMs) other.records.visit(row.key, start, visit)
     if (matches.length > 1) matches.sort((a, b) => a.time - b.time)
-    for (const match of matches) this.emitPair(row, side, match)
-    return matches.length > 0
+    return matches
   }
 
   /** A pair that fails does not affect the record or its other pairs. */

@@ -1,6 +1,7 @@
 import type { ConsumedRecord } from '@millrace/client'
 import { Row, type StreamRecord } from '../row.ts'
 import type { Changes } from './changes.ts'
+import type { EmitEach } from './fan-out.ts'
 import type { Job } from './jobs.ts'
 import type { KeyScan } from './key-scan.ts'
 import type { Store } from './store.ts'
@@ -23,6 +24,7 @@ export interface StepContext {
   readonly mustPause: () => boolean
   /** The function that emits a row to the steps downstream of an output. */
   output(name?: string): (row: Row) => void
+  readonly emitEach: EmitEach
   /** The function that passes a row to one later node of the task. */
   receiver(node: string): (row: Row, input: number) => void
   /**

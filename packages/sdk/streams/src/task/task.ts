@@ -4,6 +4,7 @@ import { changelogTopic } from '../graph/topology.ts'
 import type { Row } from '../row.ts'
 import { Changes } from './changes.ts'
 import { type Clock, finite, isPlausible, type Marker, type StepWatermark } from './event-time.ts'
+import { FanOut } from './fan-out.ts'
 import { type Job, Jobs } from './jobs.ts'
 import { KeyScan } from './key-scan.ts'
 import { keyText, withSortedFields } from './keys.ts'
@@ -29,6 +30,7 @@ export class Task {
   readonly id: string
   readonly pending = new Pending()
   readonly jobs: Jobs
+  readonly fanOut: FanOut
   private readonly host: TaskHost
   private readonly errors: StepErrors
   private readonly stores: ReadonlyMap<string, TaskStore<unknown, unknown>>
@@ -71,6 +73,7 @@ export class Task {
     this.host = host
     this.jobs = new Jobs({ mustPause: () => host.mustPause?.() === true, wake: () => host.answered?.() })
     this.errors = new StepErrors((error) => host.failed(error))
+    this.fanOut = new FanOut(this.errors, options)
     this.adopting = new Set(options.adopting)
     this.hasRun = Object.keys(options.times ?? {}).length > 0
     this.clock = { now: options.now, realTime: options.now }
@@ -263,6 +266,7 @@ export class Task {
       output: (output) => forwarder(options.subTopology, { node: node.name, output }, receivers),
       store: <K, V>(name: string) => (this.stores.get(name) ?? host.global(name)) as Store<K, V>,
       receiver: (name) => receivers.get(name) as Receive,
+      emitEach: this.fanOut.createEmitter(node),
       adopting: this.adopting,
       lookups: { hasFailed: false, needsHeaders: false },
       scan: (store) => this.scan(store, options),
@@ -328,6 +332,7 @@ export class Task {
 
   /** Advances the steps in topological order, so that a window closes only after the windows that feed it. */
   private moveTime(): void {
+    if (this.fanOut.isPaused) return
     let timed = 0
     for (const watermark of this.watermarks.values()) {
       const timers = this.timers[timed]?.watermark === watermark ? this.timers[timed++] : undefined

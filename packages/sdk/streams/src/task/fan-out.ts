@@ -1,0 +1,79 @@
+import type { ConsumedRecord } from '@millrace/client'
+import type { Input, Node, StepNode } from '../graph/node.ts'
+import { inputsOf, type SubTopology } from '../graph/topology.ts'
+import type { Row } from '../row.ts'
+import type { StepErrors } from './step-error.ts'
+import type { TaskOptions } from './task-options.ts'
+
+/** Calls `emit` with each of the items that a row has produced. The step must emit nothing else for that row. */
+export type EmitEach = <T>(row: Row, items: Iterable<T>, emit: (row: Row, item: T) => void) => void
+
+/** A fan-out can pause after this many items. Shorter ones pay nothing for that. */
+const ITEMS_PER_STEP = 16
+
+/** These steps emit at most one row for each that they receive, and do nothing afterwards. */
+const ONE_TO_ONE: ReadonlySet<string> = new Set(['map', 'filter', 'peek', 'branch', 'keyBy', 'merge', 'lookup'])
+
+/**
+ * Lets a record with many results take several turns, so that it does not outlast the worker's session. Its results
+ * still belong to one commit. A step pauses only if nothing else is left to do for the record, which would otherwise
+ * overtake the remaining results.
+ */
+export class FanOut {
+  private readonly errors: StepErrors
+  private readonly options: Pick<TaskOptions, 'host' | 'subTopology'>
+  private paused: { readonly input: ConsumedRecord | null; readonly proceed: () => void } | null = null
+
+  constructor(errors: StepErrors, options: Pick<TaskOptions, 'host' | 'subTopology'>) {
+    this.errors = errors
+    this.options = options
+  }
+
+  /** While it is paused, the host calls nothing but `resume`, and no watermark of a step moves. */
+  get isPaused(): boolean {
+    return this.paused !== null
+  }
+
+  resume(): void {
+    const { errors, paused } = this
+    this.paused = null
+    if (paused !== null) errors.call(() => errors.within(paused.input, paused.proceed))
+  }
+
+  createEmitter(step: StepNode): EmitEach {
+    const mayPause = comesLast(step, this.options.subTopology)
+    return (row, items, emit) => {
+      // During a pause other tasks call the same function, which may reuse its array or the state of an iterator.
+      if (mayPause && Array.isArray(items) && items.length > ITEMS_PER_STEP)
+        return this.run(step, row, this.emitInTurns(row, [...items], emit))
+      for (const item of items) emit(row, item)
+    }
+  }
+
+  private run(step: StepNode, row: Row, turns: Iterator<void>): void {
+    if (turns.next().done === true) return
+    const next = this.errors.guard(step.name, () => this.run(step, row, turns))
+    this.paused = { input: this.errors.input, proceed: () => next(row, 0) }
+  }
+
+  private *emitInTurns<T>(row: Row, items: Iterable<T>, emit: (row: Row, item: T) => void): Generator<void> {
+    let count = 0
+    for (const item of items) {
+      emit(row, item)
+      if (++count % ITEMS_PER_STEP === 0 && this.options.host.mustPause?.() === true) yield
+    }
+  }
+}
+
+/** Whether a record is done as soon as this node has handled it. */
+function comesLast(node: Node, subTopology: SubTopology): boolean {
+  const { nodes, sources } = subTopology
+  if (node.kind === 'source') return sources.findLast(({ topic }) => topic === node.topic) === node
+  return node.inputs.every((input) => {
+    const isSame = (other: Input): boolean => other.node === input.node && other.output === input.output
+    const from = nodes.find(({ name }) => name === input.node) as Node
+    if (from.kind === 'step' && !ONE_TO_ONE.has(from.type)) return false
+    const isLast = nodes.findLast((other) => inputsOf(other).some(isSame)) === node
+    return isLast && node.inputs.filter(isSame).length === 1 && comesLast(from, subTopology)
+  })
+}
