@@ -1,9 +1,10 @@
 import { json } from '@millrace/client'
 import { type App, type GlobalTable, streams } from '@millrace/streams'
-import { type Program, programOf, type Row, rowsAsText, without } from './cases.ts'
+import { differences, type Program, programOf, type Row, rowsAsText } from './cases.ts'
 import { type Flow, Flows } from './flows.ts'
 import { tableOf, type Value } from './items.ts'
 import { Random } from './random.ts'
+import { addRevisedTables, type RevisedOutput } from './revised-tables.ts'
 import type { Arrival } from './world.ts'
 
 /** The topic of a global table that streams look up. It never changes, so the time of a lookup does not matter. */
@@ -17,6 +18,8 @@ export interface ProgramOptions {
   readonly hasGlobalTables: boolean
   /** Whether streams reach their state only through repartition topics, so that their inputs can grow. */
   readonly isRepartitioned: boolean
+  /** Whether the program also has tables whose steps change with each version. */
+  readonly isUpgraded: boolean
   /** A regular expression that the text of the program must match. */
   readonly pattern: string
 }
@@ -27,32 +30,58 @@ const MAX_SUB_TOPOLOGIES = 3
 
 /** A random program for real workers, and the batch computation that judges its results. */
 export class SimulatedProgram {
-  readonly app: App
-  readonly text: string
-  private readonly program: Program
+  /** The tables of the current version that differ from those of the other versions. */
+  revisedOutputs: readonly RevisedOutput[] = []
+  dropState: readonly string[] = []
+  private readonly options: ProgramOptions
+  private readonly extend: (app: App) => void
   private readonly mayRepeat: boolean
+  private program: Program
+  private version = 0
 
-  constructor(options: ProgramOptions) {
-    const random = new Random(options.seed)
+  /** `extend` adds steps to each version. */
+  constructor(options: ProgramOptions, extend: (app: App) => void) {
+    this.options = options
+    this.extend = extend
     this.mayRepeat = options.guarantee === 'atLeastOnce'
-    const fits = ({ app, text }: Program): boolean => {
-      const { parts } = app.topology()
-      if (!new RegExp(options.pattern).test(text) || (this.mayRepeat && COUNTS_REPEATS.test(text))) return false
-      return parts.length <= MAX_SUB_TOPOLOGIES && parts.some(({ stores }) => stores.length > 0)
-    }
-    do this.program = programOf(new SimulatedFlows(random, options))
-    while (!fits(this.program))
-    this.app = this.program.app
-    this.text = this.program.text
+    this.program = this.build()
+  }
+
+  get app(): App {
+    return this.program.app
+  }
+
+  get text(): string {
+    return this.program.text
+  }
+
+  /** Workers that start from now on run the next version. */
+  upgrade(): void {
+    const steps = this.app.topology().nodes.map(({ name }) => name)
+    this.dropState = [...this.dropState, ...steps]
+    this.version++
+    this.program = this.build()
   }
 
   /** Returns the differences between the records of the topic `out` and the batch computation. */
   compare(input: readonly Arrival[], results: readonly Row[]): string[] {
-    const [expected, found] = [this.comparable(this.program.model(input)), this.comparable(results)]
-    return [
-      ...without(expected, found).map((row) => `missing ${row}`),
-      ...without(found, expected).map((row) => `extra ${row}`),
-    ]
+    return differences(this.comparable(this.program.model(input)), this.comparable(results))
+  }
+
+  private build(): Program {
+    const { options, version, mayRepeat } = this
+    const random = new Random(options.seed)
+    const fits = ({ app, text }: Program): boolean => {
+      const { parts } = app.topology()
+      if (!new RegExp(options.pattern).test(text) || (mayRepeat && COUNTS_REPEATS.test(text))) return false
+      return parts.length <= MAX_SUB_TOPOLOGIES && parts.some(({ stores }) => stores.length > 0)
+    }
+    let program: Program
+    do program = programOf(new SimulatedFlows(random, options))
+    while (!fits(program))
+    this.extend(program.app)
+    if (options.isUpgraded) this.revisedOutputs = addRevisedTables(program.app, { version, mayRepeat })
+    return program
   }
 
   /** With `atLeastOnce`, results can repeat, and of the aggregates of a window only the last maximum is exact. */

@@ -79,13 +79,25 @@ export class StreamsRun implements ScenarioRun, Brokers {
 
   private async operate(process: ClientProcess): Promise<void> {
     const { streams: plan, site, draw } = this
-    const program = new SimulatedProgram(plan)
-    if (plan.hasGlobalTables) program.app.globalTable(PRICES, { value: json() })
+    const program = new SimulatedProgram({ ...plan, isUpgraded: plan.episodes.includes('upgrade') }, (app) => {
+      if (plan.hasGlobalTables) app.globalTable(PRICES, { value: json() })
+    })
     const client = process.client()
     const machines = this.createMachines(program)
     const writer = new Writer({ plan, program, process, draw })
     const judge = new Judge({ program, inputs: writer.topics, machines, site, process }, client)
-    const episodes = new Episodes({ plan, site, draw, process, client, machines, writer, judge, brokers: this })
+    const episodes = new Episodes({
+      plan,
+      program,
+      site,
+      draw,
+      process,
+      client,
+      machines,
+      writer,
+      judge,
+      brokers: this,
+    })
     site.trace('program', program.text)
     await writer.prepare()
     site.errorsPer1000 = plan.errorsPer1000

@@ -1,5 +1,7 @@
 import type { Draw } from '@millrace/base'
 import type { Client } from '@millrace/client'
+import { ProduceApi } from '@millrace/protocol'
+import type { SimulatedProgram } from '../../../../../sdk/streams/test/model/index.ts'
 import type { ClientProcess } from '../programs/client-process.ts'
 import { BUCKET_URL } from '../restores/site-operator.ts'
 import type { Judge } from './judge.ts'
@@ -18,6 +20,7 @@ export interface Brokers {
 
 export interface EpisodeDeps {
   readonly plan: StreamsPlan
+  readonly program: SimulatedProgram
   readonly site: Site
   readonly draw: Draw
   readonly process: ClientProcess
@@ -28,6 +31,8 @@ export interface EpisodeDeps {
   readonly brokers: Brokers
 }
 
+/** A request begins with its length. */
+const API_KEY_AT = 4
 const TWO_DAYS_MS = 2 * 86_400_000
 const QUICK_COMPACTION = {
   'min.compaction.lag.ms': '0',
@@ -55,6 +60,10 @@ export class Episodes {
         return this.interrupt(machine, async () => brokers.cutPower(draw.around(1_500)))
       case 'kill-during-restore':
         return this.killDuringRestore(machine)
+      case 'cut-during-commit':
+        return this.cutDuringCommit(machine)
+      case 'upgrade':
+        return this.upgrade()
       case 'outage':
         return this.outage()
       case 'restore':
@@ -135,6 +144,34 @@ export class Episodes {
     await this.disturb(machine, draw.pick(['kill', 'power-cut', 'close-client']))
   }
 
+  /** A Produce request is held up until the next owner of its task has written newer results. */
+  private async cutDuringCommit(machine: WorkerMachine): Promise<void> {
+    const { site, draw, process, judge, plan } = this.deps
+    await judge.settle()
+    const worker = machine.process as ClientProcess
+    let heal = (): void => undefined
+    let left = draw.between(1, 4)
+    worker.onRequest = (parts) => {
+      if (Buffer.concat(parts).readInt16BE(API_KEY_AT) === ProduceApi.key && --left === 0) heal = site.cut(machine.host)
+    }
+    await this.write(3)
+    worker.onRequest = null
+    await process.sleep(plan.sessionTimeoutMs + 1_000)
+    await this.write(6)
+    heal()
+  }
+
+  /** Replaces one worker after another by the next version of the program. */
+  private async upgrade(): Promise<void> {
+    const { program, machines, draw, judge } = this.deps
+    await judge.started()
+    program.upgrade()
+    for (const machine of machines) {
+      await this.interrupt(machine, () => this.disturb(machine, draw.pick(['stop', 'stop', 'kill', 'wipe'])))
+      await judge.started()
+    }
+  }
+
   private pause({ process }: WorkerMachine): () => void {
     const { schedule } = this.deps.site.env
     const { incarnation } = process as ClientProcess
@@ -160,12 +197,12 @@ export class Episodes {
    * changelogs have passed the offsets of its state again.
    */
   private async restore(absent: WorkerMachine | null): Promise<void> {
-    const { client, writer, brokers, draw, process, judge } = this.deps
+    const { client, writer, brokers, draw, process, judge, plan } = this.deps
     await judge.settle()
     await this.write(2)
     await process.sleep(draw.between(0, 20))
     const { takenAt } = await client.admin.backUpCluster()
-    await this.write(3)
+    await (plan.episodes.includes('upgrade') ? this.upgrade() : this.write(3))
     await process.sleep(draw.between(0, 20))
     await writer.reconnect()
     absent?.kill()

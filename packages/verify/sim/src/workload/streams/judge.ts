@@ -52,6 +52,10 @@ export class Judge {
     await this.eventually('results-equal-batch', () => this.compareResults())
   }
 
+  started(): Promise<void> {
+    return this.eventually('workers-catch-up', async () => this.findStartingWorker())
+  }
+
   stopped(machines: readonly WorkerMachine[]): Promise<void> {
     return this.eventually('workers-close', async () => machines.find(({ process }) => process !== null)?.host ?? null)
   }
@@ -117,10 +121,10 @@ export class Judge {
   private async compareResults(): Promise<string | null> {
     const { program, inputs } = this.deps
     const results = await this.read(['out'])
-    const differences = program.compare(
-      (await this.read(inputs)).sort((a, b) => a.at - b.at),
-      results,
-    )
+    const input = (await this.read(inputs)).sort((a, b) => a.at - b.at)
+    const differences = program.compare(input, results)
+    for (const { topic, compare } of program.revisedOutputs)
+      differences.push(...compare(input, await this.read([topic])))
     this.resultCount = results.length
     return differences.length === 0 ? null : [program.text, ...differences.slice(0, 20)].join('\n')
   }

@@ -14,6 +14,8 @@ export type Episode =
   | (typeof BROKER_FAULTS)[number]
   | (typeof GLOBAL_CHANGES)[number]
   | 'kill-during-restore'
+  | 'cut-during-commit'
+  | 'upgrade'
   | 'outage'
   | 'grow-input'
   | 'restore'
@@ -73,7 +75,7 @@ export const THEME_NAMES = Object.keys(THEMES) as readonly Theme[]
 
 export function drawStreams(seed: number, draw: Draw): StreamsPlan {
   const theme = THEME_NAMES[seed % THEME_NAMES.length] as Theme
-  return {
+  const plan: StreamsPlan = {
     seed,
     theme,
     pattern: '',
@@ -90,6 +92,11 @@ export function drawStreams(seed: number, draw: Draw): StreamsPlan {
     errorsPer1000: draw.pick([0, 0, 10, 40]),
     ...THEMES[theme](draw),
   }
+  if (theme === 'outage' || theme === 'global tables') return plan
+  const round = Math.floor(seed / THEME_NAMES.length) % 4
+  const [first, second] = plan.episodes as [Episode, Episode]
+  if (round === 2) return { ...plan, episodes: [first, 'upgrade', second, 'upgrade'] }
+  return theme === 'foreign keys' ? { ...plan, episodes: plan.episodes.with(-1, 'cut-during-commit') } : plan
 }
 
 function drawEpisodes(draw: Draw, kinds: readonly Episode[], length: number): Episode[] {

@@ -79,7 +79,13 @@ export class WorkerMachine {
       await running.worker.finished
       this.kill()
     }
-    process.run(run).catch(failed)
+    const { app } = this.deps.program
+    process.run(run).catch((error: unknown) => {
+      // An old worker stops if it gets a task whose steps the new version has changed.
+      if (app === this.deps.program.app || !String(error).includes('A newer version')) return failed(error)
+      this.kill()
+      this.start()
+    })
   }
 
   kill(): void {
@@ -112,6 +118,7 @@ export class WorkerMachine {
       client,
       stateDir: STATE_DIR,
       guarantee: plan.guarantee,
+      dropState: program.dropState,
       standbys: plan.standbys,
       sessionTimeout: plan.sessionTimeoutMs,
       commitInterval: 200,

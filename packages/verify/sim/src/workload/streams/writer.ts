@@ -124,7 +124,7 @@ export class Writer {
   private drawRecord(topic: string, key: string): InputRecord {
     const { draw, plan } = this.deps
     this.eventTime += topic === PRICES ? 1 : draw.between(1, draw.chance(85) ? 20_000 : draw.pick([600_000, 3_600_000]))
-    const isDeleted = (topic === 't0' || topic === 't1') && draw.chance(20)
+    const isDeleted = ['t0', 't1', 'items', 'owners'].includes(topic) && draw.chance(20)
     return {
       topic,
       partition: this.findPartition(topic, key),
