@@ -30,7 +30,8 @@ export function joinForeignKey(
   const subscribing = builder.step({
     type: 'subscribe',
     inputs: [left.input],
-    stores: [emittedStore(join.left.emitted, left.key, name)],
+    // A left row counts as emitted only when its result is stored, so that the next start repairs a partial commit.
+    stores: [{ ...emittedStore(join.left.emitted, left.key, name), writeOrder: 'last' }],
     create: subscribe(join),
   })
   const subscriptions = builder.repartition(

@@ -256,3 +256,22 @@ it('a task that reported idle holds back nothing, however long it is silent', ()
   task.process(record(REPARTITION, 101))
   expect(task.counters()['counts']).toEqual({ late: 1 })
 })
+
+it('a foreign-key join deletes the stored result of a row whose deletion was committed in part', () => {
+  const app = streams('app')
+  const joined = app.table('left').join('joined', app.table('right'), { key: () => null, kind: 'left' }, () => 1)
+  joined.changes().map(String).to('out')
+  const tombstone = { ...record('left', 2), value: null }
+  const before = start(app).task
+  before.process(record('left', 1))
+  const state = before.commit().changes
+  before.process(tombstone)
+  const deleted = before.commit().changes.filter(({ store, order }) => store !== 'joined' && order !== 'last')
+  const { task } = start(
+    app,
+    {},
+    state.filter(({ store }) => deleted.every((one) => one.store !== store)),
+  )
+  task.process(tombstone)
+  expect(task.store('joined').get('a')).toBeUndefined()
+})
