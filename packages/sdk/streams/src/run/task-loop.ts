@@ -2,7 +2,7 @@ import type { Client, ConsumedRecord } from '@millrace/client'
 import { type SubTopology, type Topology, writerTasks } from '../graph/topology.ts'
 import { preparation } from '../task/source.ts'
 import type { Store } from '../task/store.ts'
-import type { GracePeriodHistory, OutputRecord, TaskHost } from '../task/task-options.ts'
+import type { GracePeriodHistory, OutputRecord, TaskHost, TaskOptions } from '../task/task-options.ts'
 import { Task } from '../task/task.ts'
 import { CommitRecords } from './commit-records.ts'
 import { CommitWait } from './commit-wait.ts'
@@ -42,6 +42,7 @@ export interface LoopDeps extends TaskDeps, Pick<InputsDeps, 'watch'> {
   readonly gracePeriods: GracePeriodHistory
   /** Default: the topics accept everything. */
   readonly written?: WrittenTopics
+  readonly sizes?: Pick<TaskOptions, 'cacheBytes' | 'pageSize'>
   /** Takes a snapshot of the state if one is due. */
   readonly saveState: () => Promise<void>
   /** Aborted when the task has to stop. */
@@ -125,7 +126,7 @@ export class TaskLoop implements Disposable {
       now: this.wallClock,
       idleMs,
       commitMs: settings.commitMs,
-      cacheBytes: CACHE_BYTES,
+      ...(deps.sizes ?? { cacheBytes: CACHE_BYTES }),
       // A repartition topic can have fewer partitions than another input. A task that has none of them gets no markers, and must not wait for any.
       writers: Object.fromEntries(progress.offsets.map(({ topic }) => [topic, writers[topic] ?? []])),
       gracePeriods: deps.gracePeriods,

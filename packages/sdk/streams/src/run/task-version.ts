@@ -89,7 +89,7 @@ async function taskIncompatibilities(
   ]
 }
 
-function gracePeriodHistory({ parts }: Description): GracePeriodHistory {
+export function gracePeriodHistory({ parts }: Description): GracePeriodHistory {
   const nodes = parts.flatMap((subTopology) => subTopology.nodes)
   const ms = (gracePeriods: readonly string[]): number[] =>
     gracePeriods.map((late) => durationMs(late as Duration, 'late'))

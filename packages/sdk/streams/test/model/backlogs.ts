@@ -2,9 +2,9 @@
 import { json } from '@millrace/client'
 import { collect, type Stream, streams, type Table } from '@millrace/streams'
 import type { Topology } from '../../src/graph/topology.ts'
-import { HOUR, START, without } from './cases.ts'
+import { differences, HOUR, START } from './cases.ts'
 import { Random } from './random.ts'
-import { type Arrival, type Disturbance, eventTime, World } from './world.ts'
+import { type Arrival, type Disturbance, eventTime, Timeline } from './timeline.ts'
 
 const MINUTE = 60_000
 
@@ -157,7 +157,7 @@ function topology({ build }: Program, version: number): Topology {
 }
 
 /** How the results for a seed differ from plain code; empty if they do not. With `pinned`, a seed keeps its program when others are added. */
-export function backlogFaults(seed: number, pinned?: ProgramName): string[] {
+export async function backlogFaults(seed: number, pinned?: ProgramName): Promise<string[]> {
   const random = new Random(seed + 0.75)
   const drawn = random.pick(Object.keys(PROGRAMS) as ProgramName[])
   const name = pinned ?? drawn
@@ -176,15 +176,20 @@ export function backlogFaults(seed: number, pinned?: ProgramName): string[] {
   const deployments = someTimes().map((at, index) => ({ at, topology: topology(program, index + 1) }))
   const { left = [], right = [] } = Object.groupBy(arrivals, ({ topic }) => topic)
   const expected = program.expected({ left, right })
-  return Object.entries(runs).flatMap(([how, disturbances]) => {
+  const faults: string[] = []
+  for (const [how, disturbances] of Object.entries(runs)) {
     const times = { from: START, to: end + 36 * HOUR, idleMs: 10_000 }
-    const world = new World({ topology: topology(program, 0), deployments, arrivals, disturbances, random, ...times })
-    const { out, failed } = world.live()
+    const timeline = new Timeline({
+      topology: topology(program, 0),
+      deployments,
+      arrivals,
+      disturbances,
+      random,
+      ...times,
+    })
+    const { out, failed } = await timeline.play()
     const results = out.map(({ value }) => json<string>().decode(value as Uint8Array))
-    return [
-      ...failed,
-      ...without(expected, results).map((one) => `missing ${one}`),
-      ...without(results, expected).map((one) => `unexpected ${one}`),
-    ].map((fault) => `${name}, ${how}: ${fault}`)
-  })
+    faults.push(...[...failed, ...differences(expected, results)].map((fault) => `${name}, ${how}: ${fault}`))
+  }
+  return faults
 }

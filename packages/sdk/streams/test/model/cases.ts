@@ -6,7 +6,7 @@ import type { Value } from './items.ts'
 import { Random } from './random.ts'
 import { Relations } from './relations.ts'
 import { randomWindow } from './windows.ts'
-import { type Arrival, type Deployment, type Disturbance, type Outcome, World } from './world.ts'
+import { type Arrival, type Deployment, type Disturbance, type Outcome, Timeline } from './timeline.ts'
 
 // The result of a program does not depend on when it ran. A seed makes a program, its input and what disturbs it; each runs three times.
 // With failures, its functions throw and its topics refuse records, and the result is the same without what has failed.
@@ -182,12 +182,13 @@ function disturbancesOf(random: Random, end: number): Disturbance[] {
 const RUNS = ['once', 'live', 'disturbed'] as const
 
 /** What is wrong in each run; empty if nothing is. */
-export function faultsOf(one: Case, seed: number): string[] {
+export async function faultsOf(one: Case, seed: number): Promise<string[]> {
   const { program, failures, arrivals, disturbances, deployments = [], backlogMs = 1 } = one
   const expected = rowsAsText(program.model(arrivals), program.kind)
   const end = arrivals.at(-1)?.at ?? START
-  return RUNS.flatMap((how) => {
-    const outcome = new World({
+  const faults: string[] = []
+  for (const how of RUNS) {
+    const outcome = await new Timeline({
       topology: program.app.topology(),
       arrivals,
       disturbances: how === 'disturbed' ? disturbances : [],
@@ -197,16 +198,17 @@ export function faultsOf(one: Case, seed: number): string[] {
       idleMs: program.app.idleMs,
       random: new Random(seed + 1),
       ...(failures.areDrawn && { limits: (topic: string) => failures.limits(topic) }),
-    }).live()
+    }).play()
     const found = rowsAsText(resultsOf(outcome), program.kind)
-    return [
+    faults.push(
       ...differences(expected, found).map((line) => `${how}: ${line}`),
       ...outcome.failed.filter((message) => !failures.explains(message)).map((message) => `${how}: ${message}`),
-    ]
-  })
+    )
+  }
+  return faults
 }
 
-export function resultsOf({ out }: Outcome): Row[] {
+export function resultsOf({ out }: Pick<Outcome, 'out'>): Row[] {
   return out.map(({ key, value }) => ({
     key: key === null ? null : text.decode(key),
     value: value === null ? null : json<object>().decode(value),
@@ -257,13 +259,13 @@ export function without(list: readonly string[], others: readonly string[]): str
 }
 
 /** Leaves out disturbances and records as long as something is wrong. */
-export function shrunk(one: Case, seed: number): Case {
+export async function shrunk(one: Case, seed: number): Promise<Case> {
   let best = one
   for (const part of ['disturbances', 'arrivals'] as const)
     for (let size = Math.ceil(best[part].length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2))
       for (let at = 0; at < best[part].length;) {
         const next = { ...best, [part]: best[part].toSpliced(at, size) }
-        if (next.arrivals.length > 0 && faultsOf(next, seed).length > 0) best = next
+        if (next.arrivals.length > 0 && (await faultsOf(next, seed)).length > 0) best = next
         else at += size
       }
   return best

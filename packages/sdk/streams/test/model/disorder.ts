@@ -3,9 +3,10 @@
 import { json } from '@millrace/client'
 import { collect, type Stream, streams, testDriver, type WindowOptions } from '@millrace/streams'
 import { HOUR, START, without } from './cases.ts'
+import { PARTITIONS } from './memory-topics.ts'
 import { Random } from './random.ts'
 import { randomWindow } from './windows.ts'
-import { type Arrival, type Deployment, type Disturbance, eventTime, PARTITIONS, World } from './world.ts'
+import { type Arrival, type Deployment, type Disturbance, eventTime, Timeline } from './timeline.ts'
 
 const MINUTE = 60_000
 const DAY = 24 * HOUR
@@ -120,9 +121,9 @@ function deployment({ window, isRekeyed }: Scenario, version: Version): Deployme
   return { ...version, topology: app.topology() }
 }
 
-export function run(scenario: Scenario, disturbances: readonly Disturbance[]): Result[] {
+export async function run(scenario: Scenario, disturbances: readonly Disturbance[]): Promise<Result[]> {
   const { arrivals, versions } = scenario
-  const { out, failed } = new World({
+  const { out, failed } = await new Timeline({
     topology: deployment(scenario, versions[0]).topology,
     deployments: versions.slice(1).map((version) => deployment(scenario, version)),
     arrivals,
@@ -131,7 +132,7 @@ export function run(scenario: Scenario, disturbances: readonly Disturbance[]): R
     to: (arrivals.at(-1)?.at ?? START) + 4 * DAY,
     idleMs: 10_000,
     random: new Random(arrivals.length),
-  }).live()
+  }).play()
   if (failed.length > 0) throw new Error(failed.join('\n'))
   const results = out.map(({ value, writtenAt }) => ({ ...json<Result>().decode(value as Uint8Array), writtenAt }))
   return results.sort((a, b) => a.writtenAt - b.writtenAt)
@@ -232,9 +233,9 @@ function* oldRecordFaults({ arrivals, punctual }: Scenario): Generator<string> {
 }
 
 /** The properties that the scenario of a seed violates; empty if there are none. */
-export function disorderFaults(seed: number): string[] {
+export async function disorderFaults(seed: number): Promise<string[]> {
   const scenario = disorderScenario(seed)
-  const runs = { steady: run(scenario, []), restarted: run(scenario, scenario.restarts) }
+  const runs = { steady: await run(scenario, []), restarted: await run(scenario, scenario.restarts) }
   const [steady, restarted] = [comparable(scenario, runs.steady), comparable(scenario, runs.restarted)]
   return [
     ...oldRecordFaults(scenario),

@@ -4,7 +4,7 @@ import { Failures, type Flaw } from './failures.ts'
 import { type Item, joined, sessions, tableOf, type Totals, type Value } from './items.ts'
 import type { Random } from './random.ts'
 import { randomWindow } from './windows.ts'
-import { type Arrival, eventTime } from './world.ts'
+import { type Arrival, eventTime } from './timeline.ts'
 
 /** A stream of the library, and what it must contain. */
 export interface Flow {

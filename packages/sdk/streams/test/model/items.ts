@@ -1,5 +1,5 @@
 // What streams and tables must contain, in plain code over the whole input, which knows nothing of the time of processing.
-import type { Arrival } from './world.ts'
+import type { Arrival } from './timeline.ts'
 
 /** The values of all streams and tables. */
 export interface Value {

@@ -12,27 +12,27 @@ const SEEDS = Array.from({ length: 12 * inject('depth') }, (_, at) => FIRST + at
 /** The search has found a fault with each of these, and with the seeds that the other tests list. */
 const FOUND = [1_049_687_441, 446_078_067, 307_131_033, 1_827_259_987]
 
-it(`the results of random programs do not depend on when they run (MILLRACE_SEED=${FIRST})`, () => {
+it(`the results of random programs do not depend on when they run (MILLRACE_SEED=${FIRST})`, async () => {
   for (const seed of [...FOUND, ...SEEDS]) {
     const one = caseOf(seed)
-    expect({ seed, program: one.program.text, faults: faultsOf(one, seed) }).toMatchObject({ faults: [] })
+    expect({ seed, program: one.program.text, faults: await faultsOf(one, seed) }).toMatchObject({ faults: [] })
   }
 })
 
-it(`record timestamps, backfills and compatible changes affect no result (MILLRACE_SEED=${FIRST})`, () => {
+it(`record timestamps, backfills and compatible changes affect no result (MILLRACE_SEED=${FIRST})`, async () => {
   for (const seed of [16, 22, 124, ...SEEDS]) {
     const one = timeCase(seed)
-    expect({ seed, program: one.program.text, faults: faultsOf(one, seed) }).toMatchObject({ faults: [] })
+    expect({ seed, program: one.program.text, faults: await faultsOf(one, seed) }).toMatchObject({ faults: [] })
   }
 })
 
-it(`a final result is final and complete, whatever arrives or changes (MILLRACE_SEED=${FIRST})`, () => {
+it(`a final result is final and complete, whatever arrives or changes (MILLRACE_SEED=${FIRST})`, async () => {
   for (const seed of [39, 109, 209, 339, ...SEEDS])
-    expect({ seed, faults: disorderFaults(seed) }).toMatchObject({ faults: [] })
+    expect({ seed, faults: await disorderFaults(seed) }).toMatchObject({ faults: [] })
 })
 
-it(`joins, TTLs and timers have the same results in a backlog as live (MILLRACE_SEED=${FIRST})`, () => {
-  for (const seed of SEEDS) expect({ seed, faults: backlogFaults(seed) }).toMatchObject({ faults: [] })
+it(`joins, TTLs and timers have the same results in a backlog as live (MILLRACE_SEED=${FIRST})`, async () => {
+  for (const seed of SEEDS) expect({ seed, faults: await backlogFaults(seed) }).toMatchObject({ faults: [] })
 })
 
 it.each([
@@ -42,14 +42,14 @@ it.each([
   ['asOf after a window', [3, 29]],
   ['deduplication with timers', [3]],
   ['merges that a new version renumbers', [9]],
-] as const)('a backlog changes no result: %s', (program, seeds) => {
-  for (const seed of seeds) expect({ seed, faults: backlogFaults(seed, program) }).toMatchObject({ faults: [] })
+] as const)('a backlog changes no result: %s', async (program, seeds) => {
+  for (const seed of seeds) expect({ seed, faults: await backlogFaults(seed, program) }).toMatchObject({ faults: [] })
 })
 
-it(`functions that throw and topics that refuse records cost only what has failed (MILLRACE_SEED=${FIRST})`, () => {
+it(`functions that throw and topics that refuse records cost only what has failed (MILLRACE_SEED=${FIRST})`, async () => {
   for (const seed of [1344, ...SEEDS]) {
     const one = caseOf(seed, { fails: true })
-    expect({ seed, program: one.program.text, faults: faultsOf(one, seed) }).toMatchObject({ faults: [] })
+    expect({ seed, program: one.program.text, faults: await faultsOf(one, seed) }).toMatchObject({ faults: [] })
   }
 })
 
@@ -59,12 +59,14 @@ it(`a worker never stops for a record that it may skip (MILLRACE_SEED=${FIRST})`
     expect({ seed, faults: await faultsOnCluster(cluster, seed) }).toMatchObject({ faults: [] })
 })
 
-it(`records that come again after a crash replace no result by a smaller one (MILLRACE_SEED=${FIRST})`, () => {
-  for (const seed of SEEDS) expect({ seed, incomplete: incompleteWindows(seed) }).toMatchObject({ incomplete: [] })
+it(`records that come again after a crash replace no result by a smaller one (MILLRACE_SEED=${FIRST})`, async () => {
+  for (const seed of SEEDS)
+    expect({ seed, incomplete: await incompleteWindows(seed) }).toMatchObject({ incomplete: [] })
 })
 
-it(`a foreign-key join pauses in a fan-out, and survives partial commits (MILLRACE_SEED=${FIRST})`, () => {
-  for (const seed of [47, 91, ...SEEDS]) expect({ seed, faults: foreignKeyFaults(seed) }).toMatchObject({ faults: [] })
+it(`a foreign-key join pauses in a fan-out, and survives partial commits (MILLRACE_SEED=${FIRST})`, async () => {
+  for (const seed of [47, 91, ...SEEDS])
+    expect({ seed, faults: await foreignKeyFaults(seed) }).toMatchObject({ faults: [] })
 })
 
 it(`one slow call does not idle the other slots (MILLRACE_SEED=${FIRST})`, async () => {

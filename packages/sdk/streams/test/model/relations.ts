@@ -2,7 +2,7 @@ import { count, sum, type Table } from '@millrace/streams'
 import { type Flaw, TOO_LARGE } from './failures.ts'
 import type { Flows } from './flows.ts'
 import { grouped, type Item, tableOf, totalsOf, type Value } from './items.ts'
-import type { Arrival } from './world.ts'
+import type { Arrival } from './timeline.ts'
 
 /** A table of the library, and what it must contain. */
 export interface Relation {

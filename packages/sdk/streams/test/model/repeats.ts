@@ -5,7 +5,9 @@ import { aggregates, Flows } from './flows.ts'
 import { tableOf, type Value } from './items.ts'
 import { Random } from './random.ts'
 import { randomWindow } from './windows.ts'
-import { type Arrival, type Disturbance, WORK_PER_CALL, World } from './world.ts'
+import { type Arrival, type Disturbance, Timeline } from './timeline.ts'
+
+const STEPS_PER_TURN = 4
 
 interface Result {
   readonly start: number
@@ -17,7 +19,7 @@ interface Result {
  * With `atLeastOnce`, records can come again after a crash, and count again. But the last result of a window has all of its records. Returns the windows of a random program for
  * which that is not so.
  */
-export function incompleteWindows(seed: number): string[] {
+export async function incompleteWindows(seed: number): Promise<string[]> {
   const random = new Random(seed)
   const lateMs = random.pick([0, 20_000])
   const flows = new Flows(streams('model'), random, { lateMs, steps: 0 })
@@ -40,7 +42,7 @@ export function incompleteWindows(seed: number): string[] {
         { ...crash, from: back + again, to: back + again + 1 },
       ]
     })
-  const outcome = new World({
+  const outcome = await new Timeline({
     topology: app.topology(),
     arrivals,
     disturbances,
@@ -49,7 +51,7 @@ export function incompleteWindows(seed: number): string[] {
     idleMs: app.idleMs,
     random,
     mayRepeat: true,
-  }).live()
+  }).play()
   const last = new Map<string, number>()
   for (const { key, value } of resultsOf(outcome)) {
     const { start, end: until, n } = value as Result
@@ -64,9 +66,9 @@ export function incompleteWindows(seed: number): string[] {
 
 /**
  * Many rows refer to few, and crashes interrupt the fan-outs. With `atLeastOnce` they also leave partial commits. The
- * last result of each row must be right nevertheless, and no call may do a whole fan-out.
+ * last result of each row must be right nevertheless, and no turn may do a whole fan-out.
  */
-export function foreignKeyFaults(seed: number): string[] {
+export async function foreignKeyFaults(seed: number): Promise<string[]> {
   const random = new Random(seed)
   const app = streams('model')
   const table = (topic: string) => app.table(topic, { value: json<Value>() })
@@ -89,15 +91,22 @@ export function foreignKeyFaults(seed: number): string[] {
     disturbances.push({ kind: 'crash', worker: 'all', from, to: from + 150 })
   }
   const run = { topology: app.topology(), arrivals, disturbances, from: START, to: at + HOUR, idleMs: app.idleMs }
-  const outcome = new World({ ...run, random, mayRepeat: random.chance(0.7) }).live()
-  const last = new Map(resultsOf(outcome).map(({ key, value }) => [key ?? '', value as Value | null]))
+  const { failed, topics } = await new Timeline({
+    ...run,
+    random,
+    stepsPerTurn: STEPS_PER_TURN,
+    mayRepeat: random.chance(0.7),
+  }).play()
   const [left, right] = [tableOf(arrivals, 'left'), tableOf(arrivals, 'right')]
-  const wrong = [...new Set([...left.keys(), ...last.keys()])].filter(
-    (key) => last.get(key)?.x !== right.get(left.get(key)?.value.u ?? '')?.value.x,
-  )
-  return [
-    ...outcome.failed,
-    ...wrong.map((key) => `the result of ${key} is wrong`),
-    ...(outcome.largestCall > 2 * WORK_PER_CALL ? [`one call writes ${outcome.largestCall} records`] : []),
-  ]
+  const wrong = ['out', 'model-joined-changelog'].flatMap((topic) => {
+    const last = new Map(
+      resultsOf({ out: topics.records(topic) }).map(({ key, value }) => [key ?? '', value as Value | null]),
+    )
+    return [...new Set([...left.keys(), ...last.keys()])]
+      .filter((key) => last.get(key)?.x !== right.get(left.get(key)?.value.u ?? '')?.value.x)
+      .map((key) => `the result of ${key} in ${topic} is wrong`)
+  })
+  // A commit has at most two turns of jobs and two of records.
+  const isTooLarge = topics.largestCommit > 4 * STEPS_PER_TURN
+  return [...failed, ...wrong, ...(isTooLarge ? [`one commit has ${topics.largestCommit} records`] : [])]
 }

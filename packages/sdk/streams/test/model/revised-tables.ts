@@ -2,7 +2,7 @@ import { json } from '@millrace/client'
 import { type App, sum } from '@millrace/streams'
 import { differences, type Row, rowsAsText } from './cases.ts'
 import { grouped, type Item, tableOf, totalsOf, type Value } from './items.ts'
-import type { Arrival } from './world.ts'
+import type { Arrival } from './timeline.ts'
 
 export interface RevisedOutput {
   readonly topic: string

@@ -32,13 +32,13 @@ do {
     ', with new versions': timeCase(seed),
   }
   for (const [kind, one] of Object.entries(cases)) {
-    if (faultsOf(one, seed).length === 0) continue
-    const min = shrunk(one, seed)
+    if ((await faultsOf(one, seed)).length === 0) continue
+    const min = await shrunk(one, seed)
     report(seed, `${kind}: ${min.program.text}`, [
       ...min.arrivals.map(({ at, ...arrival }) => `${new Date(at).toISOString()} ${JSON.stringify(arrival)}`),
       ...min.disturbances.map((disturbance) => JSON.stringify(disturbance)),
       ...(min.deployments ?? []).map(({ at }) => `${new Date(at).toISOString()} a new version`),
-      ...faultsOf(min, seed),
+      ...(await faultsOf(min, seed)),
     ])
   }
   if (seed === first || seed % ON_CLUSTER_EVERY === 0) {
@@ -51,13 +51,13 @@ do {
     const upgrades = await runUpgrades(other, seed)
     if (upgrades.faults.length > 0) report(seed, ', with upgrades:', [...upgrades.story, ...upgrades.faults])
   }
-  const disorder = disorderFaults(seed)
+  const disorder = await disorderFaults(seed)
   if (disorder.length > 0) report(seed, ', with records out of order:', disorder)
-  const backlog = backlogFaults(seed)
+  const backlog = await backlogFaults(seed)
   if (backlog.length > 0) report(seed, ', with a backlog:', backlog)
-  const incomplete = incompleteWindows(seed)
+  const incomplete = await incompleteWindows(seed)
   if (incomplete.length > 0) report(seed, ', atLeastOnce:', incomplete)
-  const interrupted = [...foreignKeyFaults(seed), ...(await timerFaults(seed))]
+  const interrupted = [...(await foreignKeyFaults(seed)), ...(await timerFaults(seed))]
   if (interrupted.length > 0) report(seed, ', with interrupted jobs:', interrupted)
   seed++
 } while (options.seed === undefined && performance.now() < until)

@@ -5,7 +5,7 @@ import { type Flow, Flows } from './flows.ts'
 import { tableOf, type Value } from './items.ts'
 import { Random } from './random.ts'
 import { addRevisedTables, type RevisedOutput } from './revised-tables.ts'
-import type { Arrival } from './world.ts'
+import type { Arrival } from './timeline.ts'
 
 /** The topic of a global table that streams look up. It never changes, so the time of a lookup does not matter. */
 export const RATES = 'rates'
