@@ -280,7 +280,7 @@ describe.each(tested)('streams of release %s', async (release) => {
   })
 })
 
-it.each([1, 2, 3])('tables of the last release follow random upgrades (seed %d)', async (seed) => {
+it.each([1, 2, 3, 101])('tables of the last release follow random upgrades (seed %d)', async (seed) => {
   const last = tested.at(-1) as (typeof tested)[number]
   const checkout = await releasedCheckout(last)
   const library = await libraryIn((path) => join(checkout, releasedPath(last, path)))

@@ -55,3 +55,14 @@ it('a task finds where its stores begin, although the program does not read the 
   const committed = [...offsetOf('refunds', {}), ...offsetOf('orders', { startOffsets })]
   expect(committedState(after, 0, committed)).toMatchObject({ committed: 'own', startOffsets })
 })
+
+it('an offset that was set for an added input does not restart the adoption of emitted rows', () => {
+  const app = streams('counts')
+  const users = app.table('users')
+  users.groupBy(() => 'all').aggregate('all', { n: count() })
+  app.stream('views').join('viewed', users, {}, (view) => view)
+  const part = app.topology().parts[0] as SubTopology
+  const offsets = [{ topic: 'users', partition: 0, offset: 1 }]
+  const own = offsetsToCommit(part, { offsets, times: {}, adopting: [], startOffsets: startOffsetsById(part, {}) }, 1)
+  expect(committedState(part, 0, [...own, { topic: 'views', partition: 0, offset: 7 }]).adopting).toEqual([])
+})

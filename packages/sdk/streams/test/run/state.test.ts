@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
+import { restore, type RestoreContext } from '../../src/run/restore.ts'
 import { openState, stateFolder } from './workers.ts'
 
 const keyOf = (at: number): Buffer => Buffer.from([at])
@@ -37,4 +38,12 @@ it('a query that goes on after the task has ended here can be repeated', async (
     retriable: true,
     message: 'The task task has stopped on this worker.',
   })
+})
+
+it('a restore deletes the stores that the application no longer has', async () => {
+  await using state = await openState(await stateFolder())
+  const [key, value] = [Buffer.from('key'), Buffer.from('value')]
+  await state.write([{ store: 'dropped', key, value, timestamp: 0 }], { changelogs: { dropped: 50_000 } })
+  await restore({ state, subTopology: { stores: [] } } as unknown as RestoreContext)
+  expect([state.get('dropped', key), state.changes]).toEqual([undefined, 0])
 })

@@ -63,4 +63,9 @@ export const STREAMS_BUGS: readonly PlantedBug[] = [
     'predatesRestore(state.position, restores)',
     'false',
   ]),
+  shownBy('cut-during-commit', 'a lost task leaves its requests in the network', [
+    `${RUN}/outputs.ts`,
+    'void this.producer.close({ timeoutMs: 0 })',
+    'undefined',
+  ]),
 ]

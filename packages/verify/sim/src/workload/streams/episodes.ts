@@ -61,7 +61,7 @@ export class Episodes {
       case 'kill-during-restore':
         return this.killDuringRestore(machine)
       case 'cut-during-commit':
-        return this.cutDuringCommit(machine)
+        return this.cutDuringCommit()
       case 'upgrade':
         return this.upgrade()
       case 'outage':
@@ -145,20 +145,26 @@ export class Episodes {
   }
 
   /** A Produce request is held up until the next owner of its task has written newer results. */
-  private async cutDuringCommit(machine: WorkerMachine): Promise<void> {
-    const { site, draw, process, judge, plan } = this.deps
+  private async cutDuringCommit(): Promise<void> {
+    const { site, process, judge, plan, client, machines } = this.deps
     await judge.settle()
-    const worker = machine.process as ClientProcess
-    let heal = (): void => undefined
-    let left = draw.between(1, 4)
-    worker.onRequest = (parts) => {
-      if (Buffer.concat(parts).readInt16BE(API_KEY_AT) === ProduceApi.key && --left === 0) heal = site.cut(machine.host)
-    }
-    await this.write(3)
-    worker.onRequest = null
-    await process.sleep(plan.sessionTimeoutMs + 1_000)
-    await this.write(6)
-    heal()
+    const [output] = await client.admin.describeTopics(['out'])
+    const topicId = Buffer.from(output?.topicId ?? '', 'base64url')
+    const cuts: (() => void)[] = []
+    const workers = machines.map(({ host, process: worker }) => ({ host, worker: worker as ClientProcess }))
+    for (const { host, worker } of workers)
+      worker.onRequest = (parts) => {
+        const request = Buffer.concat(parts)
+        const hasResults = request.readInt16BE(API_KEY_AT) === ProduceApi.key && request.includes(topicId)
+        if (hasResults && cuts.length === 0) cuts.push(site.cut(host))
+      }
+    await this.write(8)
+    for (const { worker } of workers) worker.onRequest = null
+    await process.sleep(2 * plan.sessionTimeoutMs)
+    for (const heal of cuts) heal()
+    await judge.settle()
+    // With this guarantee the program has no windows, and further records could hide an overwritten result.
+    if (plan.guarantee === 'atLeastOnce') await process.sleep(2_000).then(() => judge.resultsAgree())
   }
 
   /** Replaces one worker after another by the next version of the program. */

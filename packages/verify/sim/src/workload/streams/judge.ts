@@ -49,7 +49,11 @@ export class Judge {
     await this.eventually('results-equal-batch', async () => (await this.findLag()) ?? this.compareResults())
     for (const machine of machines) machine.close('worker')
     await this.stopped(machines)
-    await this.eventually('results-equal-batch', () => this.compareResults())
+    await this.resultsAgree()
+  }
+
+  resultsAgree(): Promise<void> {
+    return this.eventually('results-equal-batch', () => this.compareResults())
   }
 
   started(): Promise<void> {

@@ -93,10 +93,11 @@ export function drawStreams(seed: number, draw: Draw): StreamsPlan {
     ...THEMES[theme](draw),
   }
   if (theme === 'outage' || theme === 'global tables') return plan
+  // Every fourth seed of a theme has rolling upgrades.
   const round = Math.floor(seed / THEME_NAMES.length) % 4
   const [first, second] = plan.episodes as [Episode, Episode]
   if (round === 2) return { ...plan, episodes: [first, 'upgrade', second, 'upgrade'] }
-  return theme === 'foreign keys' ? { ...plan, episodes: plan.episodes.with(-1, 'cut-during-commit') } : plan
+  return theme === 'foreign keys' ? { ...plan, episodes: plan.episodes.with(3, 'cut-during-commit') } : plan
 }
 
 function drawEpisodes(draw: Draw, kinds: readonly Episode[], length: number): Episode[] {
