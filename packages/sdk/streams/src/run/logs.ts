@@ -49,8 +49,8 @@ export async function readLogs(client: Client, task: TaskScope): Promise<Logs> {
 }
 
 /**
- * Throws while a changelog has an open transaction, as a worker with `exactlyOnce` can leave it to one that cannot abort
- * it. A restore ends at that transaction, and so would miss all changes that are written after it.
+ * Throws while a changelog has an open transaction, which a worker without transactions cannot abort.
+ * A restore ends at that transaction, and so would miss all changes that are written after it.
  */
 export function checkNoTransaction({ topology, subTopology }: TaskScope, logs: Logs): void {
   for (const topic of subTopology.stores.map((store) => changelogTopic(topology.name, store))) {

@@ -79,7 +79,7 @@ export class MemoryTopics {
     return all.map((record) => this.append(record))
   }
 
-  /** Leaves the last commit of a task as a crash does without transactions: with its results and some of its changes. */
+  /** Leaves the last commit as a crash does without transactions: with its results and some of its changes. */
   interrupt({ changes, offsets }: Commit): void {
     const { random } = this.options
     this.commits = this.commits.filter((one) => !offsets.includes(one))
@@ -91,7 +91,7 @@ export class MemoryTopics {
     for (const { topic, partition = 0 } of [...lost, ...unsent].flat()) this.log({ topic, partition }).pop()
   }
 
-  /** Returns what a task uses of a client. A consumer that has reached the end gets new records at the next `deliver`. */
+  /** Returns what a task uses of a client. A consumer at the end gets new records at the next `deliver`. */
   connect(): { readonly client: Client; readonly deliver: () => void } {
     const waiting = new Map<() => void, () => boolean>()
     const consumer = ({ assign: [at] }: ReadOptions): object => {

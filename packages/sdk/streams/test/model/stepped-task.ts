@@ -55,7 +55,7 @@ export class SteppedTask {
     return this.busyUntil > this.deps.clock.now() ? this.busyUntil : (this.running?.loop['task'].wakeAt() ?? Infinity)
   }
 
-  /** Gives the loop a turn, and resolves with whether it has done something. A slow one needs seconds for each record. */
+  /** Gives the loop a turn, and resolves with whether it has done something. A slow one needs seconds per record. */
   async step({ isSlow }: { readonly isSlow: boolean }): Promise<boolean> {
     const { random, stepsPerTurn = 40 } = this.options
     const now = this.deps.clock.now()
