@@ -19,7 +19,7 @@ export async function serveMetrics(
   address: Address,
   collect: (into: Exposition) => void,
 ): Promise<Disposable & { readonly url: string }> {
-  const server = createServer(({ url = '' }, response) => {
+  const server = createServer(({ url = '' }, response): void => {
     const [path] = url.split('?')
     if (path === '/livez')
       return void response.writeHead(200, { 'content-type': 'application/json' }).end('{"alive":true}\n')
