@@ -140,12 +140,15 @@ export class Progress {
     for (const step of steps) {
       const { source, offset } = step.record
       const { applied: former, committed } = this.previousCheckpoint(step.record, checkpoints)
+      const isDeadLetter = this.isDeadLetter(step.record)
       const { applied, isDuplicate } = after(
         former ?? { ...BEGINNING, ...(offset === 0 && { recent: NO_CHANGES }), ...this.identity(source) },
         step,
+        { isDeadLetter },
       )
       checkpoints.set(source, { applied, committed, offset })
-      const mayBeDuplicate = step.event.before === null && isSamePosition(applied.position, former?.position ?? null)
+      const mayBeDuplicate =
+        !isDeadLetter && step.event.before === null && isSamePosition(applied.position, former?.position ?? null)
       if (!isDuplicate) fresh.push(mayBeDuplicate ? { ...step, mayBeDuplicate } : step)
     }
     const rows = Array.from(checkpoints, ([source, one]) => [
@@ -192,6 +195,12 @@ export class Progress {
       if (checkpoint !== undefined) this.known.set(source, { ...checkpoint, committed })
       if (this.unsaved.get(source) === committed) this.unsaved.delete(source)
     }
+  }
+
+  /** Whether the record was sent back from a dead letter queue that may be the one of this sink. */
+  private isDeadLetter({ headers }: SinkRecord): boolean {
+    const queue = this.context.properties['errors.deadletterqueue.topic.name'] ?? ''
+    return queue !== '' && headers.some(({ key }) => key === 'millrace-sent-back')
   }
 
   /** What is still valid in a note when a record arrives: offsets may have gone back through log truncation or a reset. */
@@ -272,10 +281,16 @@ export class Progress {
 const NO_CHECKPOINT: Checkpoint = { applied: null, committed: 0 }
 const BEGINNING = { next: 0, timestamp: -1, position: null, skipsTombstone: false } as const
 
-function after(last: Applied, step: ParsedRecord): { readonly applied: Applied; readonly isDuplicate: boolean } {
+function after(
+  last: Applied,
+  step: ParsedRecord,
+  { isDeadLetter }: { readonly isDeadLetter: boolean },
+): { readonly applied: Applied; readonly isDuplicate: boolean } {
   const { record, event } = step
   if (record.offset < last.next && record.timestamp <= last.timestamp) return { applied: last, isDuplicate: true }
   const read = { ...last, next: record.offset + 1, timestamp: Math.max(last.timestamp, record.timestamp) }
+  // The log position has passed a dead letter without storing it, and remains valid for the source's own records.
+  if (isDeadLetter) return { applied: read, isDuplicate: false }
   if (event.source === null && event.operation === 'delete')
     return { applied: { ...read, skipsTombstone: false }, isDuplicate: last.skipsTombstone }
   const found = parseLogPosition(event)

@@ -19,6 +19,10 @@ function withSource(record: RecordToPut | undefined, fields: object): RecordToPu
   }
 }
 
+function sentBack(record: RecordToPut): RecordToPut {
+  return { ...record, headers: [{ key: 'millrace-sent-back', schema: null, value: 1 }] }
+}
+
 /** How the sink distinguishes redelivered records from new ones. */
 export function describeDuplicates(open: () => Promise<TestDatabase>): void {
   let database: TestDatabase
@@ -131,6 +135,35 @@ export function describeDuplicates(open: () => Promise<TestDatabase>): void {
       await after.put(from(records.length, records))
       expect(await rowsOf(`overtaken_${count}`)).toEqual(expected)
       expect(after.reports.gauges.get('duplicate_records') ?? 0).toBe(count)
+    })
+
+    it.each(['sink', 'converter'])('includes no dead letter that the %s has rejected', async (stage) => {
+      const table = `sent_back_${stage}`
+      const { records, expected } = await create(table, [1, 2, 3, 4])
+      const letter = records[1] as RecordToPut
+      await database.query(`INSERT INTO ${table} (id) VALUES (2)`)
+      const own = { ...config('insert'), 'errors.deadletterqueue.topic.name': 'dead' }
+      await using before = await runSink(jdbcSink, own)
+      await before.put(from(0, records).filter((_, at) => stage === 'sink' || at !== 1))
+      await before.put(from(4, [sentBack(letter)]))
+      expect(before.rejected.map(({ record }) => record.offset)).toEqual(stage === 'sink' ? [1, 4] : [4])
+      await database.query(`DELETE FROM ${table} WHERE id = 2`)
+      // The source repeats a change after the dead letter, and the second task reads both again.
+      for (const duplicates of [1, 2]) {
+        await using run = await runSink(jdbcSink, own)
+        await run.put(from(5, [sentBack(letter), records[2] as RecordToPut]))
+        expect(await rowsOf(table)).toEqual(expected)
+        expect(run.rejected).toEqual([])
+        expect(run.reports.gauges.get('duplicate_records')).toBe(duplicates)
+      }
+    })
+
+    it('includes the dead letters of other consumers, if the sink has no dead letter queue', async () => {
+      const categories = await create('foreign_letter', [1])
+      categories.update(1, { name: 'newer' })
+      await using run = await runSink(jdbcSink, config())
+      await run.put([...categories.records, sentBack(categories.records[0] as RecordToPut)])
+      expect(await rowsOf('foreign_letter')).toEqual(categories.expected)
     })
 
     it('continues from a row that an earlier release wrote', async () => {
