@@ -411,6 +411,15 @@ describe('the S3 sink', () => {
     expect(stored).toEqual(['"new 0"', '"new 1"', '"old 0"', '"old 1"'])
   })
 
+  it('stores each record of an undeleted topic once, although another topic had its name meanwhile', async () => {
+    await storeAnew('first', 0, 'old 0')
+    // The sink stores this record when its topic is deleted, and can no longer commit it.
+    await storeAnew('first', 1, 'old 1')
+    await storeAnew('second', 0, 'new 0')
+    await storeAnew('first', 1, 'old 1')
+    expect(server.keys.map((key) => server.text(key).trim()).toSorted()).toEqual(['"new 0"', '"old 0"', '"old 1"'])
+  })
+
   it('finds the objects of an earlier topic behind many of other partitions', async () => {
     const own = config({
       'flush.size': '1',

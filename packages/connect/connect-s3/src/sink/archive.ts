@@ -68,10 +68,12 @@ async function findMark(
     if (found.some(({ mark }) => mark === own)) return own
     const [first] = found
     if (first === undefined) continue
-    const { Metadata = {} } = await client.send(new HeadObjectCommand({ Bucket, Key: first.Key }))
+    // The objects of a later topic can come first, although the unmarked ones are those of this undeleted topic.
+    const { Key } = found.find(({ mark }) => mark === '') ?? first
+    const { Metadata = {} } = await client.send(new HeadObjectCommand({ Bucket, Key }))
     const known = Metadata[TOPIC_ID]
     // Older versions did not write the ID. A task that resumes in a topic has written its objects; a new topic starts at 0.
-    return known === topicId || (known === undefined && offset > 0) ? '' : own
+    return known === topicId || (known === undefined && first.mark === '' && offset > 0) ? '' : own
   }
   return ''
 }
