@@ -122,8 +122,11 @@ export class Versions {
   }
 
   private async describe(topic: string): Promise<TopicEntry> {
-    const { id, partitions, restores } = await this.context.topic(topic)
-    const present = `offsets of topic ${id} with ${partitions} partitions${restores === undefined ? '' : ` after restore ${restores}`}`
+    const { id, partitions, restores, undeletes } = await this.context.topic(topic)
+    const present =
+      `offsets of topic ${id} with ${partitions} partitions` +
+      (restores === undefined ? '' : ` after restore ${restores}`) +
+      (undeletes === undefined ? '' : ` after undelete ${undeletes}`)
     const entry = { present, hasOnePartition: partitions === 1 }
     this.topics.set(topic, entry)
     return entry

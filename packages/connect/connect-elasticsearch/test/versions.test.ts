@@ -29,6 +29,7 @@ it('stores the newest values when two tasks begin an index together, with a topi
 it.each([
   ['created again', { id: 'second' }],
   ['restored', { id: 'first', restores: 1 }],
+  ['undeleted', { id: 'first', undeletes: 1 }],
 ])('stores the values of a topic that was %s, although its offsets are smaller', async (_, later) => {
   await using cluster = await FakeCluster.start()
   const store = async (topic: TopicDescription, offset: number, value: string): Promise<void> => {

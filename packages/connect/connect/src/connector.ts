@@ -139,6 +139,11 @@ export interface TopicDescription {
   readonly partitions: number
   /** Rises with each restore of the cluster, which keeps the ID but reuses the offsets after the restore point. Absent before the first one. */
   readonly restores?: number
+  /**
+   * Changes with each undelete of the topic, which keeps the ID but can reuse uncommitted offsets, and after every
+   * 1,000 leader elections. Absent before that.
+   */
+  readonly undeletes?: number
 }
 
 /** The topic of another cluster from which `millrace migrate` has copied the first records of a partition, with their offsets. */

@@ -8,3 +8,14 @@ export const RESTORE_GAP = 100_000
 export function restoreCount(topic: { readonly partitions: readonly { readonly leaderEpoch: number }[] }): number {
   return Math.floor(Math.max(0, topic.partitions[0]?.leaderEpoch ?? 0) / RESTORE_GAP)
 }
+
+/** More leader epochs and head versions than a partition uses between its last restore point and its deletion. */
+export const UNDELETE_GAP = 1_000
+
+/**
+ * A number that rises whenever a topic is undeleted. The topic then keeps its ID, but can reuse the offsets of lost
+ * records. It also rises after 1,000 elections, and can fall only when `restoreCount` rises.
+ */
+export function undeleteCount(topic: { readonly partitions: readonly { readonly leaderEpoch: number }[] }): number {
+  return Math.floor((Math.max(0, topic.partitions[0]?.leaderEpoch ?? 0) % RESTORE_GAP) / UNDELETE_GAP)
+}

@@ -1,4 +1,4 @@
-import { restoreCount } from '@millrace/base'
+import { restoreCount, undeleteCount } from '@millrace/base'
 import {
   type Client,
   type ConsumedRecord,
@@ -251,7 +251,13 @@ export class SinkLoop<Config> {
       topic: async (name: string) => {
         const topic = await client.admin.describeTopic(name)
         const restores = restoreCount(topic)
-        return { id: topic.topicId, partitions: topic.partitions.length, ...(restores > 0 && { restores }) }
+        const undeletes = undeleteCount(topic)
+        return {
+          id: topic.topicId,
+          partitions: topic.partitions.length,
+          ...(restores > 0 && { restores }),
+          ...(undeletes > 0 && { undeletes }),
+        }
       },
       origin: (partition: TopicPartition) => partitionOrigin({ admin: client.admin, log: context.log }, partition),
       requestCommit: () => this.commitRequest.abort(),

@@ -1,4 +1,4 @@
-import { companionsOf, deletedWith, isInternalTopic, isoTime, type MillraceError } from '@millrace/base'
+import { companionsOf, deletedWith, isInternalTopic, isoTime, type MillraceError, UNDELETE_GAP } from '@millrace/base'
 import {
   type ClusterImage,
   metadataLevel,
@@ -23,9 +23,6 @@ import {
 } from './restore-settings.ts'
 import { restoredTopic } from './restore-steps.ts'
 import type { RestoreContext } from './restore-tasks.ts'
-
-/** More leader epochs and head versions than a partition uses between its last restore point and its deletion. */
-const UNDELETE_GAP = 1000
 
 interface Source {
   /** The newest point that has the topic. */
