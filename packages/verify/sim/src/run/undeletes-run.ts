@@ -179,7 +179,7 @@ export class UndeletesRun implements ScenarioRun {
   private async check(): Promise<void> {
     const { operator, ledger, counts } = this
     for (let triesLeft = 15; ; triesLeft--) {
-      if (GROUP_TOPICS.includes(this.topic)) await operator.awaitGroups()
+      if (GROUP_TOPICS.includes(this.topic)) await operator.awaitGroups({ hasMarkers: true })
       const rows = await operator.retry(() => operator.readRows())
       counts.acked = ledger.acknowledged.size
       counts.valuesRead = rows.length

@@ -70,12 +70,25 @@ export class SiteOperator {
   }
 
   /** Waits until both groups have finished their input. */
-  async awaitGroups(): Promise<void> {
+  async awaitGroups({ hasMarkers = false } = {}): Promise<void> {
     await this.retry(async () => {
       const ends = await this.ends(['plain'])
-      for (const [group, offsets] of Object.entries(await this.groupOffsets()))
-        if (offsets.join() !== ends.join()) throw new Error(`${group} are ${offsets.join()}, not ${ends.join()}`)
+      for (const [group, offsets] of Object.entries(await this.groupOffsets())) {
+        if (offsets.join() === ends.join()) continue
+        // A transactional consumer commits only with records, so it can stay before the markers at the end of a log.
+        if (hasMarkers && group === 'copierOffsets' && (await this.followLastRecords(offsets, ends))) continue
+        throw new Error(`${group} are ${offsets.join()}, not ${ends.join()}`)
+      }
     })
+  }
+
+  /** Whether each offset is between the last committed record and the end of its partition of `plain`. */
+  private async followLastRecords(offsets: readonly number[], ends: readonly number[]): Promise<boolean> {
+    const rows = (await this.readRows()).filter(({ topic }) => topic === 'plain')
+    return (
+      rows.every(({ partition, offset }) => offset < (offsets[partition] ?? 0)) &&
+      offsets.every((offset, partition) => offset <= (ends[partition] ?? 0))
+    )
   }
 
   /** Waits until no transaction is open, and reads everything. */
