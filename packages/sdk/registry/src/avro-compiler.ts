@@ -69,6 +69,7 @@ export class AvroCompiler {
     const primitive = representation.primitives.get(type.type) ?? avsc.Type.forSchema(type.type)
     if (type.type === 'float' || type.type === 'double') return readingLongs(primitive)
     if (type.type === 'bytes') return writingAnyBytes(primitive)
+    if (type.type === 'string') return writingUtf8(primitive)
     return type.type === 'int' ? onlyFor('number', primitive) : primitive
   }
 
@@ -132,6 +133,13 @@ function writingAnyBytes(type: Type): Type {
   const check: InnerType['_check'] = (value, flags, hook, path) => inner._check(withBuffer(value), flags, hook, path)
   const write: InnerType['_write'] = (tap, value) => inner._write(tap, withBuffer(value))
   return Object.create(type, { _check: { value: check }, _write: { value: write } }) as Type
+}
+
+/** avsc writes a lone surrogate in a short string as invalid UTF-8. */
+function writingUtf8(type: Type): Type {
+  const write: InnerType['_write'] = (tap, value) =>
+    (type as InnerType)._write(tap, typeof value === 'string' ? value.toWellFormed() : value)
+  return Object.create(type, { _write: { value: write } }) as Type
 }
 
 /** Where avsc reads a long as a float or double, one below -2^52 loses its sign. */

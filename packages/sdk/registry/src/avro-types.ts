@@ -8,6 +8,7 @@ import { hidesContent, withoutMap } from './maps.ts'
 import { toEnumerable } from './mismatch.ts'
 import { resolvedReferences } from './references.ts'
 import type { Schema } from './schemas.ts'
+import { Decimal } from './values/decimal.ts'
 
 type Type = Avsc.Type
 type Registry = Record<string, Type>
@@ -126,6 +127,12 @@ const ARRAY = {
   },
 }
 
+/** Replaces lone surrogates, because avsc does not write the keys of a map with the string type. */
+function withWellFormedKeys(map: unknown): unknown {
+  if (typeof map !== 'object' || map === null || Object.keys(map).every((key) => key.isWellFormed())) return map
+  return Object.fromEntries(Object.entries(map).map(([key, value]) => [key.toWellFormed(), value]))
+}
+
 const MAP = {
   _update: resolverMethod('map', 'valuesType'),
   _check: {
@@ -139,7 +146,7 @@ const MAP = {
   },
   _write: {
     value(this: InnerType, tap: Tap, value: unknown): void {
-      ;(Object.getPrototypeOf(this) as InnerType)._write(tap, toEnumerable(value))
+      ;(Object.getPrototypeOf(this) as InnerType)._write(tap, withWellFormedKeys(toEnumerable(value)))
     },
   },
   _read: {
@@ -252,8 +259,8 @@ export function decimalType(avsc: Library): LogicalClass {
     }
 
     protected override _toValue(value: unknown): Buffer | undefined {
-      if (!['string', 'number', 'bigint'].includes(typeof value)) return undefined
-      const [, sign = '', whole = '', fraction = ''] = /^([+-]?)(\d+)(?:\.(\d*))?$/.exec(String(value)) ?? []
+      const text = (typeof value === 'string' ? Decimal.parse(value) : Decimal.of(value))?.plainText ?? ''
+      const [, sign = '', whole = '', fraction = ''] = /^(-?)(\d+)(?:\.(\d+))?$/.exec(text) ?? []
       if (whole === '' || decimal.scaleProblem(this.scale) !== null) return undefined
       // With a negative scale the last digits before the point are not stored either.
       const end = Math.max(0, whole.length + this.scale)

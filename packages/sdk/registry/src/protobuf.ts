@@ -1,5 +1,5 @@
 import { errorMessage } from '@millrace/base'
-import type { Type } from 'protobufjs'
+import type { Type, Writer as ProtobufWriter } from 'protobufjs'
 import { SchemaError } from './errors.ts'
 import { SchemaMismatch } from './mismatch.ts'
 import type { Library } from './protobuf-compiler.ts'
@@ -72,9 +72,10 @@ function encoder<T>(protobuf: Library, file: ProtobufFile, path: string, id: num
   const mapping = new MessageMappings(protobuf, form).of(type)
   const prefix = Buffer.concat([Buffer.alloc(PREFIX_BYTES), writeMessageIndexes(indexesOf(file, path) ?? [])])
   writePrefix(prefix, id)
+  const Writer = utf8Writer(protobuf)
   return (value) => {
     try {
-      return type.encode(mapping.write(value) as object, protobuf.Writer.create().raw(prefix)).finish()
+      return type.encode(mapping.write(value) as object, new Writer().raw(prefix)).finish()
     } catch (error) {
       const part = error instanceof SchemaMismatch ? `${error.location} ` : ''
       throw new SchemaError(
@@ -84,6 +85,18 @@ function encoder<T>(protobuf: Library, file: ProtobufFile, path: string, id: num
       )
     }
   }
+}
+
+let writerClass: (new () => ProtobufWriter) | undefined
+
+/** protobufjs writes a lone surrogate in a short string as invalid UTF-8, which consumers cannot decode. */
+function utf8Writer({ BufferWriter }: Library): new () => ProtobufWriter {
+  // All schemas share one class, so that the methods of protobufjs stay optimized for it.
+  return (writerClass ??= class extends BufferWriter {
+    override string(text: string): ProtobufWriter {
+      return super.string(text.toWellFormed())
+    }
+  })
 }
 
 function decoder<T>(

@@ -128,3 +128,25 @@ test('JSON does not write an infinite number as null', async () => {
   const text = registry.jsonText({ type: 'JSON', schema: {} })
   expect(await decode(text, await encode(text, '[1e999]'))).toBe('[1e999]')
 })
+
+test.each([
+  ['an Avro map', avro({ type: 'map', values: ['null', 'string'] })],
+  ['a Protobuf map', protobuf('message M { map<string, string> part = 1; }')],
+  ['a Struct', protobuf('import "google/protobuf/struct.proto"; message M { google.protobuf.Struct part = 1; }')],
+])('%s has valid UTF-8, wherever its strings were cut', async (name, format) => {
+  const context = { topic: `cut-${name.replaceAll(' ', '-')}`, part: 'value' } as const
+  const whole = 'a😀'.repeat(50)
+  for (let at = 0; at < whole.length; at++) {
+    const [start, end] = [whole.slice(0, at), whole.slice(at)]
+    const bytes = await encode(format, { part: { [start]: end } }, context)
+    expect(await decode(format, bytes, context)).toEqual({ part: { [start.toWellFormed()]: end.toWellFormed() } })
+  }
+})
+
+test('an Avro decimal can have an exponent, as small numbers do, but is never rounded', async () => {
+  const format = avro({ type: 'bytes', logicalType: 'decimal', precision: 18, scale: 8 })
+  for (const part of [0.0000001, '1E-7', '10e-8'])
+    expect(await decode(format, await encode(format, { part }))).toEqual({ part: '0.00000010' })
+  for (const part of [1e-9, '1e10', '1e999999999', '', Number.NaN])
+    await expect(encode(format, { part })).rejects.toThrow('must be decimal(18,8)')
+})

@@ -38,10 +38,6 @@ function exactDecimal(avsc: Library): LogicalClass {
     protected override _fromValue(bytes: Buffer): Decimal {
       return new Decimal(super._fromValue(bytes) as string, { isQuoted: true })
     }
-    protected override _toValue(value: unknown): unknown {
-      const text = (typeof value === 'string' ? Decimal.parse(value) : Decimal.of(value))?.plainText
-      return typeof text === 'string' ? super._toValue(text) : undefined
-    }
   }
 }
 
