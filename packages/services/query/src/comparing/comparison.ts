@@ -22,7 +22,17 @@ export const OPERATORS: Readonly<Record<string, Operator>> = {
 /** Notified of a comparison that is probably not what its author meant. The message is built lazily. */
 export type OnWarning = (
   sentence: () => string,
-  kind: 'no-number' | 'no-time' | 'seconds' | 'division' | 'digits' | 'not-json' | 'fraction' | 'frame' | 'escape',
+  kind:
+    | 'no-number'
+    | 'no-time'
+    | 'seconds'
+    | 'division'
+    | 'digits'
+    | 'not-json'
+    | 'fraction'
+    | 'frame'
+    | 'escape'
+    | 'rounded',
 ) => void
 
 /**

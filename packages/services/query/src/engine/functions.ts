@@ -10,7 +10,8 @@ import {
   sortKey,
 } from '../comparing/comparison.ts'
 import { stripMarks } from '../comparing/marked-json.ts'
-import { parseTime } from '../comparing/times.ts'
+import { numberKey } from '../comparing/numbers.ts'
+import { parseTime, timeKey } from '../comparing/times.ts'
 import { type ArithmeticOperator, calculate, divideDecimals, roundDecimal, toInteger, toNumber } from './arithmetic.ts'
 import type { SqlValue } from './messages.ts'
 
@@ -30,6 +31,7 @@ export const FUNCTIONS = {
   fieldText: 'millrace_field_text',
   notJson: 'millrace_not_json',
   condition: 'millrace_condition',
+  time: 'millrace_time',
   invalidTime: 'millrace_invalid_time',
   outOfDomain: 'millrace_out_of_domain',
   number: 'millrace_number',
@@ -90,9 +92,10 @@ export function addFunctions(db: DatabaseSync, onWarning: OnWarning): void {
 
 /** Where SQLite would silently give null or 0, these fail or add a note. */
 function addOperators(add: AddFunction, onWarning: OnWarning): void {
-  add(FUNCTIONS.number, toNumber)
+  const number = (value: SqlValue): SqlValue => toNumberWithNote(value, onWarning)
+  add(FUNCTIONS.number, number)
   add(FUNCTIONS.integer, (value) => {
-    const integer = toInteger(value)
+    const integer = toInteger(number(value))
     if (Math.abs(Number(value) % 1) >= 0.5)
       onWarning(
         () => `The cast of ${String(value)} is ${integer}, because it drops the fraction. Use round or floor first.`,
@@ -100,9 +103,9 @@ function addOperators(add: AddFunction, onWarning: OnWarning): void {
       )
     return integer
   })
-  add(FUNCTIONS.calculate, (a, operator, b) => calculate(a, operator as ArithmeticOperator, b))
+  add(FUNCTIONS.calculate, (a, operator, b) => calculate(number(a), operator as ArithmeticOperator, number(b)))
   add(FUNCTIONS.divideFields, (left, right) => {
-    const [a, b] = [toNumber(left), toNumber(right)]
+    const [a, b] = [number(left), number(right)]
     if (typeof a === 'bigint' && typeof b === 'bigint' && b !== 0n && a % b !== 0n && !isTimeUnit(a, b))
       onWarning(
         () => `${a} / ${b} is ${a / b}, because both are integers. For the fraction write 1.0 * a / b.`,
@@ -111,10 +114,10 @@ function addOperators(add: AddFunction, onWarning: OnWarning): void {
     return calculate(a, '/', b)
   })
   add(FUNCTIONS.divideDecimals, divideDecimals)
-  add(FUNCTIONS.round, roundDecimal)
+  add(FUNCTIONS.round, (value, scale) => roundDecimal(number(value), scale))
   add(FUNCTIONS.frameKey, (value) => {
     const ms = typeof value === 'string' ? parseTime(value) : Number.NaN
-    if (Number.isNaN(ms)) return toNumber(value)
+    if (Number.isNaN(ms)) return number(value)
     onWarning(() => 'The distance of a range frame over dates or times is in milliseconds.', 'frame')
     return ms
   })
@@ -125,6 +128,7 @@ function addOperators(add: AddFunction, onWarning: OnWarning): void {
       onWarning(() => `${quoteForMessage(toText(value))} is not JSON, so its fields are null.`, 'not-json')
     return null
   })
+  add(FUNCTIONS.time, (value) => toTimeArgument(value, onWarning))
   add(FUNCTIONS.invalidTime, (name, given) => {
     if (given !== null)
       onWarning(
@@ -137,6 +141,42 @@ function addOperators(add: AddFunction, onWarning: OnWarning): void {
     if (given === null) return null
     throw new Error(`${String(name)}(${toText(given)}) is undefined. Exclude such values with "where" or "case".`)
   })
+}
+
+/** Long IDs and amounts are often strings in JSON. After rounding, different ones can be equal. */
+function toNumberWithNote(value: SqlValue, onWarning: OnWarning): SqlValue {
+  const number = toNumber(value)
+  if (typeof value !== 'string' || value.length <= 15 || typeof number !== 'number') return number
+  const key = numberKey(value)
+  if (key !== null && key !== numberKey(number))
+    onWarning(
+      () => `${quoteForMessage(value)} was rounded to ${number}. Without casts and arithmetic, it is compared exactly.`,
+      'rounded',
+    )
+  return number
+}
+
+/** The Julian day of 1 January of the year 0, before which SQLite's results are undefined. */
+const FIRST_JULIAN_DAY = 1_721_059.5
+/** Comparisons read these zones, but SQLite reads only `Z` and `+01:00`. */
+const OTHER_ZONE = /:\d\d(?:\.\d+)? ?(?:UTC|[+-]\d\d(?:\d\d)?)$/
+
+/** Prepares the time for one of SQLite's date functions, and adds a note where SQLite would invent a date. */
+function toTimeArgument(value: SqlValue, onWarning: OnWarning): SqlValue {
+  if (typeof value === 'object' || value === '') return value
+  if (Number(value) >= 0 && Number(value) < FIRST_JULIAN_DAY)
+    onWarning(
+      () => `The time ${value} is read as a Julian day. For days since 1970, write date(days * 86400, 'unixepoch').`,
+      'no-time',
+    )
+  if (typeof value !== 'string') return value
+  if (/^\d{4}-(?:02-(?:29|3[01])|(?:0[469]|11)-31)/.test(value) && timeKey(value.slice(0, 10)) === null)
+    onWarning(
+      () => `${quoteForMessage(value)} is not a valid time, so it is read as a day of the next month.`,
+      'no-time',
+    )
+  const utc = OTHER_ZONE.test(value) ? timeKey(value) : null
+  return utc === null ? value : `${utc}Z`
 }
 
 /** What PostgreSQL's `->>` gives for the JSON of a field: `true` and `1.50`, where SQLite's gives 1 and 1.5. */

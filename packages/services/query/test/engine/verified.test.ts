@@ -40,6 +40,12 @@ it.each([
   ["select sum(e.value) / count(*) from t, json_each(t.value, '$.tags') e", '3 / 2 is 1'],
   ['select count(*) over (order by date(time) range 6 preceding) from t', 'milliseconds'],
   [String.raw`select 1 from t where key like 'a\_%'`, 'backslash'],
+  ["select cast('12345678901234567891' as numeric)", 'was rounded'],
+  ["select cast('1.000000000000000001' as decimal(38, 18))", 'was rounded'],
+  ["select cast('9007199254740993.00' as bigint) > 0", 'was rounded'],
+  ["select '12345678901234567892' - '12345678901234567891'", 'was rounded'],
+  ["select date('2026-02-29')", 'next month'],
+  ["select strftime('%Y', 20484)", 'Julian day'],
 ])('%s has a note', (sql, note) => expect(run(sql).notes).toContain(note))
 
 it.each([
@@ -54,6 +60,8 @@ it.each([
   'select key, (select 1), (select value from t order by time desc limit 1) from t',
   'select distinct t.key, date(t.time) from t join t u using (key) order by date(t.time), 1',
   "select datetime('now', '-10 minutes'), cast(round(value->>'price' * 100) as integer) from t",
+  "select date('2028-02-29'), date(0, 'unixepoch'), date(2461072), date(null), date()",
+  "select cast('9007199254740993' as numeric) > 0, cast('1.500000000000000000' as numeric)",
 ])('%s has no note', (sql) => expect(run(sql).notes).toBe(''))
 
 it.each(["t.value->'tags'", "t.value->>'tags'", "t.value, '$.tags'"])('json_each(%s) has no row for null', (list) => {
@@ -63,4 +71,18 @@ it.each(["t.value->'tags'", "t.value->>'tags'", "t.value, '$.tags'"])('json_each
 it('a distance is refused where it would be applied to the sort key of a named window', () => {
   expect(() => run('select count(*) over (w range 1 preceding) from t window w as (order by offset)')).toThrow('named')
   expect(run('select count(*) over w from t window w as (order by offset range 1 preceding)').cells).toEqual([1, 2])
+})
+
+it.each(['T00:30:00+01:00', ' 00:30:00+01', 'T00:30:00.000+0100', ' 06:00:00 +0630'])(
+  'date functions read %s',
+  (time) => {
+    expect(run(`select datetime('2026-02-01${time}'), strftime('%d', '2026-02-01${time}')`)).toEqual({
+      cells: ['2026-01-31 23:30:00', '31'],
+      notes: '',
+    })
+  },
+)
+
+it('a cast to boolean gives true for any number but 0', () => {
+  expect(run('select cast(2 as boolean) = true, cast(0 as boolean), cast(null as boolean)').cells).toEqual([1, 0, null])
 })

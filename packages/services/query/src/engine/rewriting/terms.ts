@@ -242,11 +242,18 @@ export function givesDecimal({ name, values, rest }: Call): boolean {
 
 function castOperand(term: Term, type: string): string {
   if (/text|char|clob/i.test(type)) return asText(term)
-  if (/bool/i.test(type)) return asCondition(term)
+  if (/bool/i.test(type)) return `((${asCondition(term)}) != 0)`
   if (/int/i.test(type)) return `${FUNCTIONS.integer}(${withSqlNull(term)})`
   const [size, scale = '0'] = /\(\s*\d+\s*(?:,\s*(\d+)\s*)?\)/.exec(type) ?? []
   if (DECIMAL_TYPE.test(type) && size !== undefined) return `${FUNCTIONS.round}(${withSqlNull(term)}, ${scale})`
   return /blob/i.test(type) ? term.sql : asNumber(term)
+}
+
+/** The time is checked, unless the modifier after it gives the unit of a number. */
+function timeArguments(name: string, values: readonly string[]): readonly string[] {
+  const timeAt = name === 'strftime' ? 1 : 0
+  if (/^'(?:unixepoch|julianday|auto)'$/i.test(values[timeAt + 1] ?? '')) return values
+  return values.map((sql, at) => (at === timeAt || name === 'timediff' ? `${FUNCTIONS.time}(${sql})` : sql))
 }
 
 export function callSql({ name, isDistinct, values, rest, clauses }: Call): string {
@@ -268,7 +275,7 @@ export function callSql({ name, isDistinct, values, rest, clauses }: Call): stri
   const checked = (sql: string, report: string): string =>
     `coalesce(${sql}, ${report}('${name}', (${plain.join(") || ', ' || (")})))`
   if (HAS_DOMAIN.test(name)) return checked(call(values.map(asNumber)), FUNCTIONS.outOfDomain)
-  if (READS_TIME.test(name)) return checked(call(plain), FUNCTIONS.invalidTime)
+  if (READS_TIME.test(name)) return checked(call(timeArguments(name, plain)), FUNCTIONS.invalidTime)
   if (name === 'mod' && second !== undefined) return arithmeticSql(first, '%', second)
   if (WRITES_JSON.test(name))
     return call(values.map(({ sql, isField }) => (isField === true ? `${FUNCTIONS.forJson}(${sql})` : sql)))
