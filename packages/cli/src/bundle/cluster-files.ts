@@ -8,7 +8,7 @@ const TOPICS_PER_REQUEST = 200
 
 /**
  * The findings of these checks consist of names and figures. Others can quote the value of a setting, or the error of
- * an application or an object store.
+ * an object store. The check of retries quotes an application's error only when it is asked to.
  */
 const QUOTABLE_CHECKS: ReadonlySet<CheckResult['check']> = new Set([
   'addresses',
@@ -20,6 +20,7 @@ const QUOTABLE_CHECKS: ReadonlySet<CheckResult['check']> = new Set([
   'partitions',
   'permissions',
   'requests',
+  'retries',
   'topics',
   'versions',
 ])
