@@ -33,9 +33,12 @@ export class EventLoopLag {
     counters.stalls++
     counters.stalledUs += lateUs
     counters.worstStallUs = Math.max(counters.worstStallUs, lateUs)
+    if (lateUs >= LOGGED_STALL_US) this.log.warn('stall', { ms: Math.round(lateUs / 1000) }, 'the event loop stalled')
+    // The backlog of a long stall causes short ones, while the requests that it interrupted are still waiting.
+    const lastUs = this.stallEndedUs - this.stallBeganUs
+    if (lateUs < lastUs && nowUs - this.stallEndedUs < lastUs) return
     this.stallBeganUs = nowUs - lateUs
     this.stallEndedUs = nowUs
-    if (lateUs >= LOGGED_STALL_US) this.log.warn('stall', { ms: Math.round(lateUs / 1000) }, 'the event loop stalled')
   }
 
   /**

@@ -66,6 +66,8 @@ export interface BrokerActivity {
   readonly spanMs: number
   /** Null if the node has no process of its own, as in a test cluster. */
   readonly eventLoop: EventLoopActivity | null
+  /** The highest utilization of the event loop in any period of about five seconds, from 0 to 1. */
+  readonly peakUtilization: number
   /** Every produce request counts in each phase. */
   readonly phases: Readonly<Record<ProducePhase, Waits>>
   /** The phase `followers`, by the broker that acknowledged last. */

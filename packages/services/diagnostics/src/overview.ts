@@ -34,5 +34,5 @@ export function buildOverview({ findings, brokers, topics, groups }: ClusterSnap
 /** A warning is prefixed with what still works. */
 function headline({ kind, severity, message }: Finding): string {
   if (severity === 'problem' || kind === 'acl-missing' || STOPS_TOPICS.has(kind)) return message
-  return `All topics are available, but ${message.replace(/^(The|Topic|Group|Members|Broker|Connector) /, (word) => word.toLowerCase())}`
+  return `All topics are available, but ${message.replace(/^(The|Writes(?= to broker)|Topic|Group|Members|Broker|Connector) /, (word) => word.toLowerCase())}`
 }

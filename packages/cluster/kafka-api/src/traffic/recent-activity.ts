@@ -61,6 +61,7 @@ export class RecentActivity {
     return {
       broker: this.broker.config.nodeId,
       spanMs: Math.max(1, Math.round((nowUs - atUs) / 1000)),
+      peakUtilization: this.peakUtilization(nowUs),
       ...this.collect(nowUs, (owner, current) => subtract(current, counters.get(owner))),
       quotas: Array.from(this.quotas.throttled(), ({ quota, meter: { user, clientId, limit } }) => ({
         quota,
@@ -71,7 +72,10 @@ export class RecentActivity {
     }
   }
 
-  private collect(nowUs: number, growth: Growth): Omit<BrokerActivity, 'broker' | 'spanMs' | 'quotas'> {
+  private collect(
+    nowUs: number,
+    growth: Growth,
+  ): Omit<BrokerActivity, 'broker' | 'spanMs' | 'peakUtilization' | 'quotas'> {
     const { phases, followers } = this.traffic.latencies
     const byPhase = PRODUCE_PHASES.map((phase) => [phase, summarize(phases[phase], growth)])
     return {
@@ -81,6 +85,19 @@ export class RecentActivity {
       fsyncs: this.broker.load.disks.map(({ path, fsyncs }) => ({ directory: path, ...summarize(fsyncs, growth) })),
       ...this.byClient(nowUs, growth),
     }
+  }
+
+  private peakUtilization(nowUs: number): number {
+    const { world, load } = this.broker
+    let end = { atUs: nowUs, busyMs: world.processTimes?.().busyMs ?? 0 }
+    let peak = 0
+    for (const { atUs, counters } of this.samples.toReversed()) {
+      const busyMs = counters.get(load)?.['busyMs'] ?? 0
+      // The last period may have just begun.
+      peak = Math.max(peak, (1000 * (end.busyMs - busyMs)) / Math.max(end.atUs - atUs, SAMPLE_INTERVAL_US / 5))
+      end = { atUs, busyMs }
+    }
+    return Math.min(1, peak)
   }
 
   private eventLoop(growth: Growth): EventLoopActivity | null {

@@ -49,7 +49,8 @@ export function diagnoseSlowWrites(activities: readonly BrokerActivity[]): reado
   while (links.length > 0) {
     const broker = commonEnd(links)
     const own = links.filter(({ leader, follower }) => leader === broker || follower === broker)
-    findings.push(slowReplication(broker, own, known))
+    const activity = known.find((candidate) => candidate.broker === broker)
+    findings.push((activity && likelyCause(activity, own)) ?? slowReplication(broker, own, activity))
     links = links.filter((link) => !own.includes(link))
   }
   return findings
@@ -68,16 +69,28 @@ function slowLinks({ broker, followers }: BrokerActivity): readonly SlowLink[] {
   return followers.filter(isSlow).map(({ follower, meanMs }) => ({ leader: broker, follower, meanMs }))
 }
 
-/** Judges the event loop and the disks of a broker. Less evidence is needed if leaders are `waiting` for it. */
+/** Judges the event loop and the disks of a broker by its own figures. A stalling event loop lengthens its fsyncs. */
 function ownCauses(activity: BrokerActivity, waiting: readonly SlowLink[]): readonly Finding[] {
   const { eventLoop, fsyncs, phases, spanMs } = activity
-  const { busyMs = 0, stalls = 0, stalledMs = 0 } = eventLoop ?? {}
-  const explains = (ms: number): boolean => waiting.some(({ meanMs }) => WAITS_PER_WRITE * ms >= meanMs)
-  if (isStalling(activity)) return busyEventLoop(activity, waiting)
-  const saturation = busyMs >= SATURATED * spanMs ? busyEventLoop(activity, waiting) : []
-  if (isSlow(phases.disk) || fsyncs.some(isSlow)) return [slowDisk(activity, waiting), ...saturation]
-  if (stalledMs >= (MIN_SHARE / 2) * spanMs && explains(stalledMs / stalls)) return busyEventLoop(activity, waiting)
-  return fsyncs.some(({ meanMs }) => explains(meanMs)) ? [slowDisk(activity, waiting), ...saturation] : saturation
+  const isBusy = isStalling(activity) || (eventLoop?.busyMs ?? 0) >= SATURATED * spanMs
+  const hasSlowDisk = isStalling(activity)
+    ? isSlow(phases.disk) && phases.disk.meanMs > 2 * phases.event_loop.meanMs
+    : isSlow(phases.disk) || fsyncs.some(isSlow)
+  return [...(hasSlowDisk ? [slowDisk(activity, waiting)] : []), ...(isBusy ? busyEventLoop(activity, waiting) : [])]
+}
+
+/** Leaders notice a cause that has just begun or ended while the follower's own means hide it, so less evidence counts. */
+function likelyCause(activity: BrokerActivity, links: readonly SlowLink[]): Finding | undefined {
+  const { broker, eventLoop, fsyncs, peakUtilization, spanMs } = activity
+  const { stalls = 0, stalledMs = 0 } = eventLoop ?? {}
+  const waiting = links.filter(({ follower }) => follower === broker)
+  if (waiting.length === 0) return undefined
+  const explains = (ms: number): boolean => waiting.every(({ meanMs }) => WAITS_PER_WRITE * ms >= meanMs)
+  const hasStalled = stalledMs >= (MIN_SHARE / 2) * spanMs && explains(stalledMs / stalls)
+  if (hasStalled || peakUtilization >= SATURATED) return busyEventLoop(activity, waiting)[0]
+  const isSuspect = ({ count, slow, meanMs }: Waits): boolean =>
+    explains(meanMs) || slow >= Math.max(MIN_EVENTS, (MIN_SHARE / WAITS_PER_WRITE) * count)
+  return fsyncs.some(isSuspect) ? slowDisk(activity, waiting) : undefined
 }
 
 function slowDisk(activity: BrokerActivity, waiting: readonly SlowLink[]): Finding {
@@ -136,7 +149,7 @@ function busyEventLoop(activity: BrokerActivity, waiting: readonly SlowLink[]): 
           fix: `Check its CPU limit, other processes and swapping. A CPU profile shows blocking calls: millrace debug bundle --node ${broker}`,
         }
       : explainCpuUse(activity)
-  const message = `The event loop of broker ${broker} is ${percentText(busyMs / spanMs)} busy${stalled}.${writes}${reason}${waitingText(waiting)}`
+  const message = `The event loop of broker ${broker} is up to ${percentText(activity.peakUtilization)} busy${stalled}.${writes}${reason}${waitingText(waiting)}`
   return [brokerWarning('event-loop-busy', broker, { message, brief: 'busy event loop', fix })]
 }
 
@@ -158,15 +171,16 @@ function commonEnd(links: readonly SlowLink[]): number {
   return [...Map.groupBy(ends, (id) => id)].reduce((most, end) => (end[1].length > most[1].length ? end : most))[0]
 }
 
-function slowReplication(broker: number, links: readonly SlowLink[], known: readonly BrokerActivity[]): Finding {
+function slowReplication(broker: number, links: readonly SlowLink[], activity?: BrokerActivity): Finding {
   const waiting = links.filter(({ follower }) => follower === broker)
   const start =
     waiting.length > 0
       ? `Broker ${broker} is a slow follower.${waitingText(waiting)}`
       : `Writes to broker ${broker} wait ${longestWait(links)} for its followers ${listText(links.map(({ follower }) => follower))}.`
-  const suspects = known.some((activity) => activity.broker === broker)
-    ? 'Its disks and its event loop do not explain that, which leaves its network.'
-    : 'It does not report on its disks and its event loop, so these or its network may be the cause.'
+  const suspects =
+    activity !== undefined
+      ? 'Its disks and its event loop do not explain that, which leaves its network.'
+      : 'It does not report on its disks and its event loop, so these or its network may be the cause.'
   return brokerWarning('slow-follower', broker, {
     message: `${start} ${suspects}`,
     brief: 'slow replication',

@@ -19,6 +19,7 @@ const HEALTHY: BrokerActivity = {
   spanMs: SPAN_MS,
   eventLoop: { busyMs: 9_000, cpuMs: 10_000, stalls: 0, stalledMs: 0 },
   phases: { event_loop: steady(1), transaction: steady(0), disk: steady(2), followers: steady(9), quota: steady(0) },
+  peakUtilization: 0.5,
   followers: [],
   fsyncs: [],
   clients: [],
@@ -97,6 +98,31 @@ it(`names the one faulty broker of a random cluster with its cause, and none of 
   }
 })
 
+it.each([
+  ['event-loop-busy', { peakUtilization: 1 }],
+  ['slow-disk', { fsyncs: [{ directory: '/data', count: 300, slow: 30, meanMs: 14 }] }],
+  ['slow-follower', {}],
+])('finds %s in its first seconds, when only the means of the leaders show it', (kind, change) => {
+  const leader = { ...HEALTHY, broker: 1, followers: [{ follower: 2, count: 60, slow: 30, meanMs: 130 }] }
+  expect(diagnoseRequests([{ ...HEALTHY, ...change }])).toEqual([])
+  expect(diagnoseRequests([leader, { ...HEALTHY, ...change }])).toMatchObject([{ kind, subject: { name: '2' } }])
+})
+
+it('does not blame a follower for the wait of a leader whose network is slow', () => {
+  const waitsFor = (follower: number, ms: number) => ({ ...HEALTHY, followers: [{ follower, ...steady(ms) }] })
+  const findings = diagnoseRequests([
+    { ...waitsFor(3, 88), broker: 1 },
+    { ...waitsFor(3, 88), broker: 2, fsyncs: [{ directory: '/data', ...steady(16) }] },
+    { ...waitsFor(2, 51), broker: 3 },
+  ])
+  expect(findings).toMatchObject([{ kind: 'slow-follower', subject: { name: '3' } }])
+})
+
+it('reports both a slow disk and a stalling event loop of one broker', () => {
+  const phases = { ...HEALTHY.phases, event_loop: steady(60), disk: steady(400) }
+  expect(diagnoseRequests([{ ...HEALTHY, phases }])).toMatchObject([{ kind: 'slow-disk' }, { kind: 'event-loop-busy' }])
+})
+
 it('blames a slow disk on a client that reads old records, but not on one that reads recent ones', () => {
   const phases = { ...HEALTHY.phases, disk: steady(170) }
   const reads = { ...ALICE, topic: 't', bytesIn: 0, bytesOut: 3.6e9 }
@@ -110,7 +136,8 @@ it('blames a slow disk on a client that reads old records, but not on one that r
 
 it('tells an event loop that a client saturates from one that gets no CPU', () => {
   const clients = [{ ...ALICE, requests: 600_000, throttledMs: 0 }]
-  const withCpu = (cpuMs: number) => texts({ clients, eventLoop: { busyMs: 29_000, cpuMs, stalls: 0, stalledMs: 0 } })
+  const withCpu = (cpuMs: number) =>
+    texts({ clients, peakUtilization: 0.97, eventLoop: { busyMs: 29_000, cpuMs, stalls: 0, stalledMs: 0 } })
   expect(withCpu(31_000)).toEqual([expect.stringMatching(/97 % busy.*analytics.*20,000 per second/)])
   expect(withCpu(6_000)).toEqual([expect.stringContaining('only 20 % of a core')])
 })

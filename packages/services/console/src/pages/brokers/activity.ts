@@ -28,7 +28,7 @@ export function visibleActivity(broker: number, { history, snapshot }: PageReque
   return { spanMs: activity.spanMs, phases: activity.phases, traffic: traffic.slice(0, MAX_ROWS) }
 }
 
-/** Draws the mean time of a write in each phase. The phase with the highest peak is highlighted. */
+/** Draws the mean time of a write in each phase. The phase that is now the longest is highlighted. */
 export function phaseChart(broker: number, { history, snapshot }: PageRequest): Markup {
   const nowMs = snapshot.takenMs
   const phases = PRODUCE_PHASES.map((phase) => ({ phase, series: history.produceMs(broker, phase) })).filter(
@@ -38,10 +38,11 @@ export function phaseChart(broker: number, { history, snapshot }: PageRequest): 
     return html`<h2>Write latency</h2>
       <p class="none">Broker ${broker} has reported no writes yet.</p>`
   const peak = Math.max(...phases.map(({ series }) => maxValue(series)))
+  const longestMs = Math.max(...phases.map(({ series }) => lastPoint(series)?.value ?? 0))
   const lines = phases.map(({ phase, series }): ChartLine => {
     const ms = lastPoint(series)?.value ?? 0
     const text = `${phase.replace('_', ' ')} ${ms.toFixed(ms < 10 ? 1 : 0)}`
-    return { series: joined(series), text, tone: maxValue(series) === peak ? 'a' : '' }
+    return { series: joined(series), text, tone: ms === longestMs ? 'a' : '' }
   })
   const past = historyWindow(
     lines.map(({ series }) => series),
