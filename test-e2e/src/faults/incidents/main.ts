@@ -1,9 +1,9 @@
 // Stages six incidents on three nodes, and checks that `millrace doctor` names each cause. `--drill` hides one for you to find.
-// Takes five minutes.
+// Takes five minutes. Needs a free core, or doctor also reports that the nodes wait for a CPU.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
-import { runChecks } from '../../../../packages/cli/src/commands/doctor.ts'
+import { jsonLines, run } from '../../../../packages/cli/test/command.ts'
 import { freePorts } from '../../../../packages/node/testing/src/ports.ts'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
 import { type Incident, listIncidents } from './incidents.ts'
@@ -53,10 +53,11 @@ async function watch(
   const beganMs = performance.now()
   for (;;) {
     await sleep(POLL_MS)
-    const results = await runChecks({ bootstrap: cluster.bootstrap.join(',') })
+    const results = jsonLines(await run(['doctor', '--json', '-b', cluster.bootstrap.join(',')]))
+    if (results.length === 0) throw new Error('doctor has not reached the cluster')
     const findings = results
       .filter(({ severity, check }) => severity !== 'ok' && check !== 'disks')
-      .map(({ message, fix }) => `${message} ${fix ?? ''}`)
+      .map(({ message, fix }) => [message, fix].join(' '))
     const elapsedMs = performance.now() - beganMs
     if (isDone(findings) || elapsedMs + POLL_MS > ms) return { seconds: Math.round(elapsedMs / 1000), findings }
   }
@@ -136,6 +137,4 @@ async function main(): Promise<boolean> {
   }
 }
 
-// Each run of doctor adds a listener, because a command expects to be the only one of its process.
-process.stdout.setMaxListeners(0)
 await exitWith(main())

@@ -14,8 +14,14 @@ const USAGE = `npm run e2e -- metrics-cost [--seconds 20] [--producers 16] [--js
 Each producer sends one record of 100 bytes at a time with acks=all, to a partition with three replicas. The leader is
 scraped every 10 s. The result is the share of its main thread's samples, without idle ones, after a warm-up of the same length.`
 
-const MEASURING_FILES = /\/traffic\/|histogram|event-loop-lag|error-response|server\/src\/http\/|perf\/observe/
-const MEASURING_FUNCTIONS = new Set(['observe', 'markStored'])
+/** A sample belongs to the first part that matches the file and function of any of its frames. */
+const PARTS = {
+  scrapes: /server\/src\/http\//,
+  latencies:
+    /latencies|write-times|client-topics|recent-activity|histogram|event-loop-lag|error-response|perf\/observe| (observe|markStored)$/,
+  'traffic counters': /\/traffic\//,
+  rest: /^/,
+}
 const PROFILE = 'leader.cpuprofile'
 const options = program(USAGE, { seconds: '20', producers: '16', json: false })
 const ms = 1000 * options.whole('seconds', 1)
@@ -35,20 +41,24 @@ async function scrape(port: number, untilUs: number): Promise<void> {
     for (const path of ['metrics', 'activity']) await (await fetch(`http://127.0.0.1:${port}/${path}`)).text()
 }
 
-/** Counts the samples of a period in which the thread worked, and those of them inside the measuring code. */
-function countSamples(profile: Profiler.Profile, fromUs: number, untilUs: number): { busy: number; measuring: number } {
-  const inside = new Set<number>()
+/** Counts the samples of a period in which the thread worked, by part. */
+function countSamples(profile: Profiler.Profile, fromUs: number, untilUs: number): Record<string, number> {
+  const parts = new Map<number, number>()
   // A node of the profile comes before its children.
-  for (const { id, callFrame, children = [] } of profile.nodes)
-    if (inside.has(id) || MEASURING_FILES.test(callFrame.url) || MEASURING_FUNCTIONS.has(callFrame.functionName))
-      for (const own of [id, ...children]) inside.add(own)
+  for (const { id, callFrame, children = [] } of profile.nodes) {
+    const own = Object.values(PARTS).findIndex((pattern) => pattern.test(`${callFrame.url} ${callFrame.functionName}`))
+    const part = Math.min(own, parts.get(id) ?? own)
+    for (const node of [id, ...children]) parts.set(node, part)
+  }
   const idle = profile.nodes.find(({ callFrame }) => callFrame.functionName === '(idle)')?.id
   let atUs = profile.startTime
   const busy = (profile.samples ?? []).filter((id, at) => {
     atUs += profile.timeDeltas?.[at] ?? 0
     return id !== idle && atUs >= fromUs && atUs < untilUs
   })
-  return { busy: busy.length, measuring: busy.filter((id) => inside.has(id)).length }
+  return Object.fromEntries(
+    Object.keys(PARTS).map((name, at) => [name, busy.filter((id) => parts.get(id) === at).length]),
+  )
 }
 
 async function measure(cluster: ProcessCluster): Promise<boolean> {
@@ -68,12 +78,12 @@ async function measure(cluster: ProcessCluster): Promise<boolean> {
   const [sent] = await Promise.all([Promise.all(sending), scrape(leader.httpPort, untilUs)])
   await leader.kill('SIGTERM')
   const profile = JSON.parse(readFileSync(join(cluster.directory, PROFILE), 'utf8')) as Profiler.Profile
-  const { busy, measuring } = countSamples(profile, untilUs - 1000 * ms, untilUs)
+  const samples = countSamples(profile, untilUs - 1000 * ms, untilUs)
   const requests = sent.reduce((sum, count) => sum + count, 0)
-  options.say(
-    `${requests} requests; measuring: ${measuring} of ${busy} samples, ${((100 * measuring) / busy).toFixed(2)} %`,
-  )
-  if (options.values.json) process.stdout.write(`${JSON.stringify({ requests, busy, measuring })}\n`)
+  const busy = Object.values(samples).reduce((sum, count) => sum + count, 0)
+  options.say(`${requests} requests, ${busy} samples`)
+  for (const [name, count] of Object.entries(samples)) options.say(`  ${name}: ${((100 * count) / busy).toFixed(2)} %`)
+  if (options.values.json) process.stdout.write(`${JSON.stringify({ requests, samples })}\n`)
   return busy > 0
 }
 
