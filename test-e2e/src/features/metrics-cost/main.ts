@@ -87,6 +87,14 @@ async function measure(cluster: ProcessCluster): Promise<boolean> {
   return busy > 0
 }
 
-const cluster = await ProcessCluster.prepare()
-cleanAtSignal(() => cluster.stop())
-await exitWith(measure(cluster).finally(() => cluster.stop()))
+async function main(): Promise<boolean> {
+  const cluster = await ProcessCluster.prepare()
+  cleanAtSignal(() => cluster.stop())
+  try {
+    return await measure(cluster)
+  } finally {
+    await cluster.stop()
+  }
+}
+
+await exitWith(main())
