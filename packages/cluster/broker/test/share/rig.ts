@@ -31,6 +31,7 @@ export class Rig {
   private readonly shard = new StateShard({
     randomBelow: (limit) => this.world.random.below(limit),
     hasTopic: () => true,
+    incarnation: () => 0,
   })
 
   constructor() {

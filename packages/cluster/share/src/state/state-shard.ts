@@ -29,6 +29,8 @@ export interface StateShardHost {
   /** A random integer from 0 to `limit` - 1. */
   randomBelow(limit: number): number
   hasTopic(topicId: Uuid): boolean
+  /** The first leader epoch after the last undelete of a topic; 0 if there was none. */
+  incarnation(topicId: Uuid): number
 }
 
 /** Epochs are non-negative int32 values that wrap around. */
@@ -130,6 +132,8 @@ export class StateShard implements CoordinatorMachine<StateRequest> {
 
   private restored(operation: StateOperation, wallMs: number): ShareSnapshot | ErrorCode {
     const { leaderEpoch, deliveryCompleteCount, batches } = operation
+    // A broker that has not seen the deletion yet would remove the state when it does.
+    if (this.host.incarnation(operation.topicId) <= leaderEpoch) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     const created = this.createSnapshot(operation, wallMs)
     return typeof created === 'number' ? created : { ...created, leaderEpoch, deliveryCompleteCount, batches }
   }

@@ -23,6 +23,7 @@ class Harness {
   readonly topics = new Set([KEY.topicId])
   log: CoordinatorRecord[] = []
   wallMs = 1000
+  incarnation = 0
   private nextEpoch = 7
   shard = this.newShard()
 
@@ -45,7 +46,11 @@ class Harness {
 
   private newShard(): StateShard {
     const randomBelow = (): number => (this.nextEpoch += 1000) - 1000
-    return new StateShard({ randomBelow, hasTopic: (topicId) => this.topics.has(topicId) })
+    return new StateShard({
+      randomBelow,
+      hasTopic: (topicId) => this.topics.has(topicId),
+      incarnation: () => this.incarnation,
+    })
   }
 }
 
@@ -67,6 +72,15 @@ test.each([
   ['grüße', 34],
 ])('the state of group %s is in the same partition as in Kafka', (groupId, partition) => {
   expect(statePartition(coordinatorKey({ ...KEY, groupId }), 50)).toBe(partition)
+})
+
+test('a state is restored only by a broker that has seen the undelete', () => {
+  const harness = new Harness()
+  const state = { leaderEpoch: 999, startOffset: 100, batches: BATCHES }
+  expect(harness.run('restore', state).error).toBe(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+  harness.incarnation = 1000
+  expect(harness.run('restore', state).error).toBe(NONE)
+  expect(harness.run('read', { leaderEpoch: 1000 })).toMatchObject({ startOffset: 100, batches: BATCHES })
 })
 
 test('records of other types are ignored', () => {

@@ -1,5 +1,5 @@
 // What the broker that deletes or undeletes a topic asks of its leaders and of the coordinators of its groups.
-import { type ErrorCode, exponentialBackoff, MillraceError, type Uuid } from '@millrace/base'
+import { ErrorCode, exponentialBackoff, MillraceError, type Uuid } from '@millrace/base'
 import type { Broker, BrokerContext, Replica } from '@millrace/broker'
 import { bytes, message, string } from '@millrace/codec'
 import type { RestorePositions } from '@millrace/groups'
@@ -135,10 +135,12 @@ function complete(broker: BrokerContext, { topicId, incarnation, transactions, e
 }
 
 function restoreGroup(
-  { groups }: BrokerContext,
-  positions: Omit<RestorePositions, 'kind' | 'reply'>,
+  { groups, image }: BrokerContext,
+  { incarnation, ...positions }: Omit<RestorePositions, 'kind' | 'reply'> & { readonly incarnation: number },
 ): Promise<ErrorCode> {
   return new Promise((resolve) => {
+    // A broker that has not seen the deletion yet would remove the positions when it does.
+    if (topicIncarnation(image, positions.topicId) !== incarnation) return resolve(ErrorCode.UNKNOWN_TOPIC_ID)
     groups.submit<{ readonly error: ErrorCode }>({
       groupId: positions.groupId,
       request: (reply) => ({ kind: 'restorePositions', ...positions, reply }),

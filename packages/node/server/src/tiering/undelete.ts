@@ -144,10 +144,10 @@ class Undeletion {
       .toSorted((a, b) => a.partition - b.partition)
   }
 
-  private async restoreOffsets({ topicId }: RestoredTopic): Promise<void> {
+  private async restoreOffsets({ topicId, leaderEpoch: incarnation }: RestoredTopic): Promise<void> {
     const own = this.history.offsets.filter((commit) => commit.topicId === topicId)
     await mapConcurrently([...Map.groupBy(own, ({ groupId }) => groupId)], ([groupId, offsets]) =>
-      this.restoreGroup({ groupId, topicId, offsets }),
+      this.restoreGroup({ groupId, topicId, incarnation, offsets }),
     )
   }
 
@@ -155,7 +155,9 @@ class Undeletion {
     const { shareStates } = this.context.node.broker.context
     const own = this.history.queues.filter((state) => state.topicId === topicId)
     const groupIds = [...new Set(own.map(({ groupId }) => groupId))]
-    await mapConcurrently(groupIds, (groupId) => this.restoreGroup({ groupId, topicId, offsets: null }))
+    await mapConcurrently(groupIds, (groupId) =>
+      this.restoreGroup({ groupId, topicId, incarnation: leaderEpoch, offsets: null }),
+    )
     await mapConcurrently(
       own.filter(({ groupId }) => !this.deletedGroups.has(groupId)),
       (state) =>

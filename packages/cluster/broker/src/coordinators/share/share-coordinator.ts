@@ -1,5 +1,5 @@
 import { SHARE_STATE_TOPIC } from '@millrace/base'
-import { type PartitionImage, brokersWithout } from '@millrace/metadata'
+import { type PartitionImage, brokersWithout, topicIncarnation } from '@millrace/metadata'
 import { brokerConfigValue, parseInteger } from '@millrace/settings'
 import { statePartition, type StateRequest, type StateResult, StateShard } from '@millrace/share'
 import type { MetadataDelta } from '../../controller-link/metadata-delta.ts'
@@ -39,6 +39,7 @@ export class ShareCoordinator {
         new StateShard({
           randomBelow: (limit) => world.random.below(limit),
           hasTopic: (topicId) => image.topics.has(topicId),
+          incarnation: (topicId) => topicIncarnation(image, topicId),
         }),
     })
     requests.serve(ShareStateApi, (request, respond) => this.serve(request, respond))
