@@ -249,7 +249,8 @@ class MetadataBuilder {
     const name = requested.name ?? ''
     const error = this.unknownTopic(name)
     const isAwaited = error !== ErrorCode.LEADER_NOT_AVAILABLE && error !== ErrorCode.INVALID_TOPIC_EXCEPTION
-    if (isAwaited) this.deps.traffic.missed(this.exchange, name)
+    // A producer that schedules records asks for the schedule, which is missing if its target is.
+    if (isAwaited) this.deps.traffic.missed(this.exchange, scheduleTarget(name) ?? name)
     return failedTopic(error, name)
   }
 

@@ -1,4 +1,12 @@
-import { companionsOf, deletedWith, isInternalTopic, isoTime, type MillraceError, UNDELETE_GAP } from '@millrace/base'
+import {
+  companionsOf,
+  deletedWith,
+  isInternalTopic,
+  isoTime,
+  type MillraceError,
+  UNDELETE_GAP,
+  scheduleTarget,
+} from '@millrace/base'
 import {
   type ClusterImage,
   metadataLevel,
@@ -121,6 +129,12 @@ function checkPossible(image: ClusterImage, name: string): void {
     throw refusal(
       'Topics can be undeleted only after the upgrade of the cluster is finalized.',
       `Run "millrace cluster finalize". Or copy the records without their groups: millrace restore --topic ${name}`,
+    )
+  const target = scheduleTarget(name)
+  if (target !== null && image.topicByName(target) === null)
+    throw refusal(
+      `Topic ${target} does not exist, so the records of ${name} could not be delivered.`,
+      `To bring both back, run: millrace topic undelete ${target}`,
     )
 }
 

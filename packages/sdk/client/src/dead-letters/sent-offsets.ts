@@ -97,7 +97,8 @@ export class SentOffsets {
     await this.load()
     if (this.exists) await this.checkRetention()
     // The controller knows a topic that another run has just created, while a broker may not.
-    else if ((await this.create({ validateOnly: true })) && used !== null) throw this.lost('was deleted')
+    else if ((await this.create({ validateOnly: true })) && used !== null)
+      throw this.lost('was deleted', `On Millrace, run "millrace topic undelete ${this.name}". `)
   }
 
   /** Resolves with whether the topic was missing. */
@@ -188,12 +189,12 @@ export class SentOffsets {
     )
   }
 
-  private lost(what: string): MillraceError {
+  private lost(what: string, recovery = ''): MillraceError {
     return new MillraceError(
       'STORE_DAMAGED',
       `Topic ${this.name}, which records the dead letters that were sent back, ${what}.`,
       {
-        fix: `To treat all dead letters as not sent, create ${this.name} again, empty and with cleanup.policy=compact.`,
+        fix: `${recovery}To treat all dead letters as not sent, create ${this.name} again, empty and with cleanup.policy=compact.`,
       },
     )
   }

@@ -36,6 +36,7 @@ test('clients, the doctor and the console report a deleted topic that is in use,
   await expect(producer.send({ topic: 'orders', value: 'second' })).rejects.toMatchObject({
     fix: expect.stringContaining('topic undelete'),
   })
+  await expect(producer.send({ topic: 'orders', value: 'later', deliverAfter: '1h' })).rejects.toThrow('orders')
   const message =
     /^Topic orders does not exist, but is used by group billing, group mail, group packing, producer "shop"/
   await expect
