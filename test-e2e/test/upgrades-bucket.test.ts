@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
+import { createClient } from '@millrace/client'
 import { expect, it, onTestFinished } from 'vitest'
 import { readBack } from '../src/harness/cluster/clients/read-back.ts'
 import { ClusterView } from '../src/harness/cluster/cluster-view.ts'
@@ -14,6 +15,13 @@ import { LAST_RELEASE, releasedProgram, releases, upgradeNode } from '../src/har
 
 const TOPIC = 'orders'
 const UNFINALIZED = 'finalize.new.cluster=false'
+const WAIT = { timeout: 60_000, interval: 500 }
+
+function newBucket(): string {
+  const directory = mkdtempSync(join(tmpdir(), 'millrace-bucket-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  return pathToFileURL(directory).href
+}
 
 /** Runs a command against the cluster. It rejects with the error output if the command fails. */
 async function run({ bootstrap }: ProcessCluster, args: readonly string[], input = ''): Promise<string> {
@@ -34,9 +42,7 @@ it.runIf(releases.includes(LAST_RELEASE))(
   { timeout: 600_000 },
   async () => {
     const released = await releasedProgram(LAST_RELEASE)
-    const bucket = mkdtempSync(join(tmpdir(), 'millrace-bucket-'))
-    onTestFinished(() => rmSync(bucket, { recursive: true }))
-    const url = pathToFileURL(bucket).href
+    const url = newBucket()
     const start = async (program: NodeProgram, ...lines: readonly string[]): Promise<ProcessCluster> => {
       const settings = [...FEW_INTERNAL_PARTITIONS, `remote.log.storage.url=${url}`, ...lines]
       const cluster = await ProcessCluster.start(1, settings, program)
@@ -76,5 +82,36 @@ it.runIf(releases.includes(LAST_RELEASE))(
     node.start(released)
     await unfinalized.startAll()
     expect((await readBack(unfinalized.bootstrap, TOPIC, 0)).values).toEqual(['c', 'd'])
+  },
+)
+
+it.runIf(releases.includes(LAST_RELEASE))(
+  'a topic that was deleted under the last release is undeleted after the finalization',
+  { timeout: 600_000 },
+  async () => {
+    const settings = [...FEW_INTERNAL_PARTITIONS, `remote.log.storage.url=${newBucket()}`]
+    const cluster = await ProcessCluster.start(1, settings, await releasedProgram(LAST_RELEASE))
+    onTestFinished(() => cluster.stop())
+    await using client = createClient({ bootstrap: cluster.bootstrap, retryTimeoutMs: 120_000 })
+    const { admin } = client
+    await admin.createTopic({ name: TOPIC, partitions: 1 })
+    await client.producer().sendAll([
+      { topic: TOPIC, value: 'a' },
+      { topic: TOPIC, value: 'b' },
+      { topic: TOPIC, value: 'scheduled', scheduleId: 'reminder', deliverAfter: '1d' },
+    ])
+    await admin.groups.alterOffsets('billing', [{ topic: TOPIC, partition: 0, offset: 2 }])
+    await admin.shareGroups.alterOffsets('payments', [{ topic: TOPIC, partition: 0, offset: 1 }])
+    await admin.backUpCluster()
+    await run(cluster, ['topic', 'delete', TOPIC])
+    await expect(admin.undeleteTopic(TOPIC)).rejects.toMatchObject({ fix: 'Upgrade it.' })
+    await upgradeNode(cluster, 1)
+    await expect(admin.undeleteTopic(TOPIC)).rejects.toThrow('finalized')
+    await run(cluster, ['cluster', 'finalize'])
+    expect(await admin.undeleteTopic(TOPIC)).toMatchObject({ isComplete: false, companions: ['__scheduled.orders'] })
+    expect(await admin.groups.offsets('billing')).toMatchObject([{ offset: 2 }])
+    await expect.poll(() => admin.shareGroups.offsets('payments'), WAIT).toMatchObject([{ offset: 1 }])
+    await run(cluster, ['scheduled', 'release', TOPIC, 'reminder'])
+    await expect.poll(() => run(cluster, ['consume', TOPIC, '--until-end']), WAIT).toMatch(/a\n.*b\n.*scheduled\n$/)
   },
 )
