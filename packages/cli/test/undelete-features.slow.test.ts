@@ -115,6 +115,21 @@ it('a schedule does not come back before its topic', async () => {
   await expect.poll(() => valuesOf(cluster, 'orders'), POLL).toEqual(['scheduled'])
 })
 
+it('a scheduled record waits again if the point has only the first half of its delivery', async () => {
+  const cluster = await start({ topics: { orders: { partitions: 1, configs: { 'scheduler.enable': 'false' } } } })
+  const { client } = cluster
+  await client.producer().send({ topic: 'orders', value: 'scheduled', scheduleId: 'id', deliverAfter: 1 })
+  await client.producer({ transactionalId: SCHEDULE }).transaction(async (tx) => {
+    await tx.send({ topic: SCHEDULE, key: 'id', value: null })
+    await client.admin.backUpCluster()
+    await tx.send({ topic: 'orders', value: 'scheduled' })
+  })
+  await client.admin.deleteTopic('orders')
+  await client.admin.undeleteTopic('orders')
+  await client.admin.alterTopicConfigs('orders', { 'scheduler.enable': 'true' })
+  await expect.poll(() => valuesOf(cluster, 'orders'), POLL).toEqual(['scheduled'])
+})
+
 it('a tiered topic has neither aborted nor lost records, also after a restore of its cluster', async () => {
   const site = new Site()
   const cluster = await start({ topics: { orders: { partitions: 1, configs: TIERED } } }, site)

@@ -1,6 +1,6 @@
 // Finds the last positions in deleted topics, and the outcomes of their open transactions, in the coordinators' logs.
 // Those logs go on after the restore point. What groups have finished by the deletion must not run again.
-import { getOrInsert, type Uuid, ZERO_UUID } from '@millrace/base'
+import { getOrInsert, scheduleTarget, type Uuid, ZERO_UUID } from '@millrace/base'
 import {
   decodeSnapshotRecord,
   decodeTransactionRecord,
@@ -164,8 +164,21 @@ export class TransactionReplay implements Replay {
         else this.byId.delete(transactionalId)
       } else if (known?.outcome === 'open') {
         const isSame = next?.producerId === known.producerId && next.startMs === known.startMs
-        this.byId.set(transactionalId, isSame ? next : { ...known, outcome: 'abort', isUnknown: true })
+        this.byId.set(
+          transactionalId,
+          isSame ? this.undoDelivery(next) : { ...known, outcome: 'abort', isUnknown: true },
+        )
       }
     }
+  }
+
+  /**
+   * The point can have the tombstones of a scheduler's transaction without the records that it delivered. If schedule
+   * and target both go back to the point, a later commit therefore counts as an abort, and the records wait again.
+   */
+  private undoDelivery(transaction: FollowedTransaction): FollowedTransaction {
+    const { transactionalId: schedule, outcome } = transaction
+    const isDelivery = this.topics.has(schedule) && this.topics.has(scheduleTarget(schedule) ?? '')
+    return isDelivery && outcome === 'commit' ? { ...transaction, outcome: 'abort' } : transaction
   }
 }
