@@ -2,11 +2,9 @@ import type { ConsumedRecord } from '@millrace/client'
 import type { Input, Node, StepNode } from '../graph/node.ts'
 import { inputsOf, type SubTopology } from '../graph/topology.ts'
 import type { Row } from '../row.ts'
+import type { EmitEach } from './step-context.ts'
 import type { StepErrors } from './step-error.ts'
 import type { TaskOptions } from './task-options.ts'
-
-/** Calls `emit` with each of the items that a row has produced. The step must emit nothing else for that row. */
-export type EmitEach = <T>(row: Row, items: Iterable<T>, emit: (row: Row, item: T) => void) => void
 
 /** A fan-out can pause after this many items. Shorter ones pay nothing for that. */
 const ITEMS_PER_STEP = 16

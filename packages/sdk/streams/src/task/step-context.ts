@@ -1,11 +1,13 @@
 import type { ConsumedRecord } from '@millrace/client'
 import { Row, type StreamRecord } from '../row.ts'
 import type { Changes } from './changes.ts'
-import type { EmitEach } from './fan-out.ts'
 import type { Job } from './jobs.ts'
 import type { KeyScan } from './key-scan.ts'
 import type { Store } from './store.ts'
 import type { TimerClock, OnTimer, Timers } from './timers.ts'
+
+/** Calls `emit` with each of the items that a row has produced. The step must emit nothing else for that row. */
+export type EmitEach = <T>(row: Row, items: Iterable<T>, emit: (row: Row, item: T) => void) => void
 
 /** What the operator of a step gets from its task. Everything in it is synchronous. */
 export interface StepContext {
