@@ -11,6 +11,7 @@ const TABLE = `
   ALTER TABLE t REPLICA IDENTITY FULL; INSERT INTO t VALUES (1, 'a'), (2, 'b'), (3, 'c')`
 const PASS_THROUGH = "UPDATE t SET id = 2 WHERE name = 'a'; UPDATE t SET id = 7 WHERE name = 'a'"
 const END = "INSERT INTO t VALUES (99, 'end')"
+const TRUNCATIONS = { 'skipped.operations': 'none' }
 
 /** The last record of each key. */
 class Copy {
@@ -22,7 +23,8 @@ class Copy {
       skipAhead(30_000)
       for (const { key, value } of await run.take(1, 40_000)) {
         const event = value.value as { readonly op: string; readonly after: unknown } | null
-        this.rows.set((key as { value: { id: number } }).value.id, event?.after)
+        if (event?.op === 't') this.rows.clear()
+        else this.rows.set((key as { value: { id: number } }).value.id, event?.after)
         if (event !== null) this.operations.push(event.op)
       }
     }
@@ -78,10 +80,14 @@ describe.skipIf(!HAS_SERVERS)('the topic of a table with a deferrable key', () =
     await copy.catchUp(run, database)
     expect(copy.operations.filter((operation) => operation === 'r')).toHaveLength(3 + reads)
     // A restart would no longer read the table.
-    await commitUntil(run, () => !JSON.stringify(run.offsets).includes('[0]'))
+    await commitUntil(run, () => !JSON.stringify(run.offsets).includes('[0'))
   })
 
-  it('gets a row back although the task restarts before it is read', async () => {
+  it.each([
+    [0, 'is unchanged', 'SELECT'],
+    [0, 'is updated', "UPDATE t SET name = 'x' WHERE id = 3"],
+    [1, 'is replaced', `DROP TABLE t; ${TABLE}`],
+  ])('gets a row back after a restart, with %i truncate events if the table %s', async (truncates, _, meanwhile) => {
     await using database = await createDatabase(server, TABLE)
     const copy = new Copy()
     await using first = await database.read()
@@ -90,9 +96,38 @@ describe.skipIf(!HAS_SERVERS)('the topic of a table with a deferrable key', () =
     await copy.readUntil(first, () => copy.rows.has(99))
     await first.commit()
     await first.stop()
-    await using second = await database.read({}, { offsets: first.offsets })
+    await database.sql.query(meanwhile)
+    await using second = await database.read(TRUNCATIONS, { offsets: first.offsets })
     await copy.catchUp(second, database)
     expect(copy.rows.get(2)).toMatchObject({ name: 'b' })
+    expect(copy.operations.filter((operation) => operation === 't')).toHaveLength(truncates)
+  })
+
+  it('gets a row back, masked and without a truncate event, if too many keys are suspect', async () => {
+    await using database = await createDatabase(server, TABLE)
+    await using run = await database.read({ ...TRUNCATIONS, 'column.mask.with.3.chars': 'public.t.name' })
+    await run.take(3)
+    await database.sql.query(
+      `INSERT INTO t SELECT generate_series(100, 10099); DELETE FROM t WHERE id > 99; ${PASS_THROUGH}; ${END}`,
+    )
+    await run.take(30_000, 40_000)
+    const copy = new Copy()
+    await copy.readUntil(run, () => copy.rows.has(99) && Boolean(copy.rows.get(2)))
+    expect(copy.rows.get(2)).toMatchObject({ name: '***' })
+    expect(copy.operations).not.toContain('t')
+  })
+
+  it('gets only the rows of suspect keys from an overridden snapshot query', async () => {
+    await using database = await createDatabase(server, TABLE)
+    await using run = await database.read({
+      'snapshot.select.statement.overrides': 'public.t',
+      'snapshot.select.statement.overrides.public.t': 'SELECT * FROM t ORDER BY id DESC',
+    })
+    const copy = new Copy()
+    await copy.catchUp(run, database)
+    await database.sql.query(`${PASS_THROUGH}; ${END}`)
+    await copy.catchUp(run, database)
+    expect(copy.operations.filter((operation) => operation === 'r')).toHaveLength(3 + 1)
   })
 
   it.each(batchSeeds(1))('has all rows after each random transaction (seed %i)', async (seed) => {

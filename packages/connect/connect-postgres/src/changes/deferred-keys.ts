@@ -64,14 +64,15 @@ export class DeferredKeys {
   /** Ends the transaction. Call this before its offset is made, which must list the tables with suspect keys. */
   commit(): void {
     for (const name of this.written.keys())
-      if ((this.suspects.get(name)?.size ?? 0) > 0) this.topics.markSuspect(name)
-      else this.clearSuspects(name)
+      if ((this.suspects.get(name)?.size ?? 0) > 0) this.topics.markSuspect(name, 'listed')
+      else if (!this.topics.suspectsAllKeys(name)) this.clearSuspects(name)
     this.written.clear()
     this.bytes = 0
   }
 
   /** Returns an SQL condition for the rows that the topic of a table may lack. */
   suspectRows(name: string): string {
+    if (this.topics.suspectsAllKeys(name)) return 'true'
     return [...(this.suspects.get(name)?.values() ?? []), 'false'].join(' OR ')
   }
 
@@ -94,7 +95,7 @@ export class DeferredKeys {
     if (left === null) return undefined
     if (left.rows.length > 0 || (left.isComplete && !table.hasForgotten)) return left.rows.at(-1)
     if (suspects.size < MAX_SUSPECTS) suspects.set(from, keyCondition(oldKey as Row))
-    else this.topics.expectRows(name)
+    else this.topics.markSuspect(name, 'all')
     return undefined
   }
 

@@ -36,7 +36,7 @@ interface OpenTable extends TableSnapshot {
 
 /** The rows that a snapshot reads. */
 interface Selection {
-  readonly table: PublishedTable
+  readonly condition?: string
   readonly truncated: readonly number[]
   /** The text of `TopicTables` for the offset of the last row. */
   readonly tablesAfter: string
@@ -281,8 +281,7 @@ export class AddedTables {
 
   private selectSuspects({ table }: OpenTable): Selection {
     const { deferred, topics } = this.deps.log.tables
-    const condition = `(${table.condition ?? 'true'}) AND (${deferred.suspectRows(tableKey(table.path))})`
-    return { table: { ...table, condition }, truncated: [], tablesAfter: topics.text }
+    return { condition: deferred.suspectRows(tableKey(table.path)), truncated: [], tablesAfter: topics.text }
   }
 
   private selectAll({ table }: OpenTable): Selection {
@@ -296,10 +295,10 @@ export class AddedTables {
     log.noteTables()
     const after = new TopicTables(topics.text)
     after.follow(table)
-    return { table, truncated: [table.id], tablesAfter: after.text }
+    return { truncated: [table.id], tablesAfter: after.text }
   }
 
-  private createSnapshot({ reader }: OpenTable, { table, truncated, tablesAfter }: Selection): Snapshot {
+  private createSnapshot({ reader, table }: OpenTable, { tablesAfter, ...selection }: Selection): Snapshot {
     const { context, events, log, partition, sql } = this.deps
     const { config, properties } = context
     const position = { ...log.position, timeMicros: Date.now() * 1000 }
@@ -316,7 +315,7 @@ export class AddedTables {
       bufferBytes: batchBytes(context),
       log: context.log,
       later: table,
-      truncated,
+      ...selection,
     })
   }
 

@@ -52,6 +52,8 @@ interface CommonDeps {
   readonly offset: SourceMap
   /** The OIDs of the tables whose topics may have rows of other tables, and get a truncate event. */
   readonly truncated: readonly number[]
+  /** Only rows that meet this SQL condition are read, also from an overridden query. */
+  readonly condition?: string
 }
 
 interface AllTables {
@@ -245,8 +247,10 @@ export class Snapshot {
   private statement(published: PublishedTable, columns: readonly LoggedColumn[]): string {
     const { path } = published
     const names = columns.map(({ name }) => escapeIdentifier(name)).join(', ')
-    const rows = `${fromClause(published)} WHERE ${whereClause(published)}`
-    return `COPY (SELECT ${names} FROM ${selectOverride(this.deps.properties, path) ?? rows}) TO STDOUT`
+    const { properties, condition = 'true' } = this.deps
+    const override = selectOverride(properties, path)
+    const where = override === null ? `(${whereClause(published)}) AND (${condition})` : condition
+    return `COPY (SELECT ${names} FROM ${override ?? fromClause(published)} WHERE ${where}) TO STDOUT`
   }
 
   private toRecords(marked: MarkedRow<OpenTable> | null): readonly SourceRecord[] {

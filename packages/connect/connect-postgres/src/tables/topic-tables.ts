@@ -12,8 +12,12 @@ export type NamedTable = Pick<CurrentTable, 'id' | 'path' | 'partitions'>
  * | `[id, ...partitions]` | it follows this table |
  * | `[-id]` | it has rows of this table, which it no longer follows |
  * | `[0]` | it lacks rows, and has none that are wrong |
+ *
+ * Offsets write a suspect topic as `[0, id, ...partitions]`, which earlier releases take for `[0]`.
  */
 type Entry = readonly [number, ...Partition[]]
+
+type SuspectKeys = 'listed' | 'all'
 
 /** The maximum number of tracked names that no longer have a table. */
 const MAX_GONE = 1_000
@@ -28,8 +32,8 @@ export class TopicTables {
   private readonly entries: Map<string, Entry>
   /** The last name under which each table was followed. */
   private readonly names = new Map<number, string>()
-  /** These topics may lack the rows of certain keys. Offsets do not list the keys, so a restart reads all rows. */
-  private readonly suspects = new Set<string>()
+  /** These topics may lack rows. Offsets do not list the keys, so all keys are suspect after a restart. */
+  private readonly suspects = new Map<string, SuspectKeys>()
   private written: string | null
 
   /** Offsets of Debezium and of earlier versions have no text. Their tables are accepted as they are found. */
@@ -37,6 +41,11 @@ export class TopicTables {
     this.written = text
     const json = text === null || text.startsWith('{') ? text : inflateSync(Buffer.from(text, 'base64')).toString()
     this.entries = new Map(Object.entries(JSON.parse(json ?? '{}') as Record<string, Entry>))
+    for (const [name, [first, id, ...partitions]] of this.entries) {
+      if (first !== 0 || id === undefined) continue
+      this.entries.set(name, [Number(id), ...partitions])
+      this.suspects.set(name, 'all')
+    }
     for (const [name, [id]] of this.entries)
       if (!this.names.has(Math.abs(id)) || id > 0) this.names.set(Math.abs(id), name)
   }
@@ -44,7 +53,7 @@ export class TopicTables {
   /** The offset field. */
   get text(): string {
     if (this.written !== null) return this.written
-    const entries = Array.from(this.entries, ([name, entry]) => [name, this.isSuspect(name) ? [0] : entry])
+    const entries = Array.from(this.entries, ([name, entry]) => [name, this.isSuspect(name) ? [0, ...entry] : entry])
     const json = JSON.stringify(Object.fromEntries(entries))
     return (this.written = json.length > MAX_PLAIN ? deflateSync(json).toString('base64') : json)
   }
@@ -63,9 +72,13 @@ export class TopicTables {
     return this.suspects.has(name) && !this.needsSnapshot(name)
   }
 
-  markSuspect(name: string): void {
+  suspectsAllKeys(name: string): boolean {
+    return this.suspects.get(name) === 'all'
+  }
+
+  markSuspect(name: string, keys: SuspectKeys): void {
     if (!this.suspects.has(name)) this.written = null
-    this.suspects.add(name)
+    if (!this.suspectsAllKeys(name)) this.suspects.set(name, keys)
   }
 
   clearSuspect(name: string): void {
