@@ -1,4 +1,3 @@
-import type { SinkRecord } from '@millrace/connect'
 import {
   type Database,
   inSavepoint,
@@ -9,13 +8,13 @@ import {
   type Write,
 } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
+import type { ChangeRecords } from './key-changes.ts'
 import type { SinkSettings } from './sink-config.ts'
 import { isPartial, rowKey, mergeRows, overwrites, type Row } from './table-batch.ts'
 import type { RowChange, WriteOrder } from './write-order.ts'
 
 /** What a record does to its table, ready for the database. */
-export interface Change {
-  readonly record: SinkRecord
+export interface Change extends ChangeRecords {
   readonly table: TableName
   readonly operation: 'write' | 'delete' | 'truncate'
   readonly row: Row
@@ -45,7 +44,7 @@ export interface WriteOptions {
   /** Rejections roll back the whole transaction, so only trying each change alone identifies the offending one. */
   readonly triesSingly: boolean
   readonly isRejection: (error: unknown) => boolean
-  readonly reject: (record: SinkRecord, error: Error) => Promise<void>
+  readonly reject: (change: ChangeRecords, error: Error) => Promise<void>
 }
 
 /** Writes changes in an open transaction, with the effect of their order. */
@@ -113,11 +112,11 @@ export class ChangeWriter {
   }
 
   /** Any part of a merged change may be the offending one, so each of them is stored or rejected by itself. */
-  private async reject({ record, parts }: Change, error: Error): Promise<void> {
-    if (parts === undefined) return this.options.reject(record, error)
+  private async reject({ record, left, parts }: Change, error: Error): Promise<void> {
+    if (parts === undefined) return this.options.reject({ record, left }, error)
     for (const part of parts) {
       const own = await this.tryWrite([part])
-      if (own !== null) await this.options.reject(part.record, own)
+      if (own !== null) await this.options.reject(part, own)
     }
   }
 

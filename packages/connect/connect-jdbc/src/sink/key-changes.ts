@@ -15,6 +15,9 @@ export interface ParsedRecord {
   readonly mayBeDuplicate?: boolean
 }
 
+/** The records that one change stands for. */
+export type ChangeRecords = Pick<ParsedRecord, 'record' | 'left'>
+
 /** Whether the record deletes a row because it gets another key. */
 export function isOldKeyHalf({ headers }: SinkRecord): boolean {
   return headers.some(({ key }) => key === '__debezium.newkey')

@@ -11,7 +11,7 @@ import type { Session } from '../database/session.ts'
 import { plainName } from '../database/table-name.ts'
 import { type ChangeEvent, changeEvent } from './change-event.ts'
 import { type Change, ChangeWriter, RolledBackByRejection } from './change-writer.ts'
-import { joinAcross, joinKeyChanges, isOldKeyHalf, type ParsedRecord } from './key-changes.ts'
+import { type ChangeRecords, joinAcross, joinKeyChanges, isOldKeyHalf, type ParsedRecord } from './key-changes.ts'
 import { type Layout, Layouts } from './layout.ts'
 import type { Checkpoints, Progress } from './progress.ts'
 import { RoundedColumns } from './rounded-columns.ts'
@@ -110,7 +110,7 @@ export class RecordWriter {
       try {
         steps.push({ record, event: changeEvent(record.value) })
       } catch (error) {
-        await this.rejectOrThrow(record, error)
+        await this.rejectOrThrow({ record }, error)
       }
     return steps
   }
@@ -127,7 +127,7 @@ export class RecordWriter {
           routed.push({ record, event, left, table, layout: this.layouts.of(record, event) })
         else routed.push({ ...step, table: await this.tableToTruncate(table, record.source), layout: null })
       } catch (error) {
-        await this.rejectOrThrow(record, error)
+        await this.rejectOrThrow(step, error)
       }
     }
     return routed
@@ -168,7 +168,7 @@ export class RecordWriter {
 
   private async blame(batch: Batch, { changes: [first, other], cause }: RolledBackByRejection): Promise<void> {
     batch.triesSingly = true
-    if (first !== undefined && other === undefined) await this.reject(first.record, cause as Error)
+    if (first !== undefined && other === undefined) await this.reject(first, cause as Error)
   }
 
   private async write(
@@ -188,7 +188,7 @@ export class RecordWriter {
         if (change !== null) changes.push(change)
       } catch (error) {
         await this.rejectOrThrow(
-          step.record,
+          step,
           error instanceof NeedsChange ? this.leaveTransaction(database, batch, error) : error,
         )
       }
@@ -197,7 +197,7 @@ export class RecordWriter {
       order,
       triesSingly: batch.triesSingly,
       isRejection: (error) => this.session.classifyError(error) === 'refused',
-      reject: (record, error) => this.reject(record, error),
+      reject: (change, error) => this.reject(change, error),
     })
     await (batch.isSuspect ? writer.isolateRejected(changes) : writer.write(changes))
     await this.checkOwnership()
@@ -272,12 +272,14 @@ export class RecordWriter {
   }
 
   /** Rejects the record if it caused the error, and throws the error otherwise. */
-  private async rejectOrThrow(record: SinkRecord, error: unknown): Promise<void> {
-    if (error instanceof RefusedError) return this.reject(record, error)
+  private async rejectOrThrow(change: ChangeRecords, error: unknown): Promise<void> {
+    if (error instanceof RefusedError) return this.reject(change, error)
     throw error instanceof SetupError ? error : new Interruption((error as Error).message, { cause: error })
   }
 
-  private async reject(record: SinkRecord, error: Error): Promise<void> {
+  /** The delete event of a rejected key change is not applied either, so the dead letter queue needs both events. */
+  private async reject({ record, left }: ChangeRecords, error: Error): Promise<void> {
+    if (left !== undefined) await this.reject({ record: left }, error)
     if (this.rejected.has(record)) return
     await this.context.reject(record, error).catch((cause: unknown) => {
       throw new Interruption('A record was rejected.', { cause })

@@ -75,6 +75,7 @@ export class Target {
     const hasMoved = formers.length > 0 || isNewKeyHalf(record)
     return {
       record,
+      left: step.left,
       table,
       operation: 'write',
       row,

@@ -20,7 +20,7 @@ function withSource(record: RecordToPut | undefined, fields: object): RecordToPu
 }
 
 function sentBack(record: RecordToPut): RecordToPut {
-  return { ...record, headers: [{ key: 'millrace-sent-back', schema: null, value: 1 }] }
+  return { ...record, headers: [...(record.headers ?? []), { key: 'millrace-sent-back', schema: null, value: 1 }] }
 }
 
 /** How the sink distinguishes redelivered records from new ones. */
@@ -156,6 +156,23 @@ export function describeDuplicates(open: () => Promise<TestDatabase>): void {
         expect(run.rejected).toEqual([])
         expect(run.reports.gauges.get('duplicate_records')).toBe(duplicates)
       }
+    })
+
+    it('includes neither half of a rejected key change, which moves the row when it is sent back', async () => {
+      await database.query(categoriesSql('sent_back_move'))
+      await database.query("INSERT INTO sent_back_move VALUES (9, NULL, 'taken', 'body')")
+      const categories = new Categories('sent_back_move')
+      categories.insert(1, null)
+      categories.rows.set(1, { id: 1, parent: null, name: 'taken', body: 'body 0' })
+      categories.move(1, 2)
+      categories.insert(3, null)
+      await using run = await runSink(jdbcSink, { ...config(), 'errors.deadletterqueue.topic.name': 'dead' })
+      await run.put(from(0, categories.records))
+      await database.query('DELETE FROM sent_back_move WHERE id = 9')
+      const letters = run.rejected.map(({ record }) => sentBack(record))
+      for (const letter of from(5, letters)) await run.put([letter])
+      expect(await rowsOf('sent_back_move')).toEqual(categories.expected)
+      expect(run.rejected.map(({ record }) => record.offset)).toEqual([1, 3])
     })
 
     it('includes the dead letters of other consumers, if the sink has no dead letter queue', async () => {
