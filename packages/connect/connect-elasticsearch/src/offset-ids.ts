@@ -33,6 +33,11 @@ export class OffsetIds {
     this.unpromoted = []
   }
 
+  /** Call it when the offsets of a partition go back: its topic may have been undeleted while the task ran. */
+  forgetTopic(source: TopicPartition): void {
+    this.topics.delete(source)
+  }
+
   /** Call it before anything that can take long, during which another topic can get the name. */
   async identify({ source }: SinkRecord): Promise<void> {
     if (!this.topics.has(source)) this.topics.set(source, await this.context.topic(source.topic))
@@ -40,10 +45,11 @@ export class OffsetIds {
 
   /** The record must be identified, and the index prepared. */
   async of(target: Target, { source, offset }: SinkRecord): Promise<string> {
-    const { id: own, restores } = this.topics.get(source) as TopicDescription
-    // A restore reuses offsets. An index replaces the lost record, but a data stream would drop the new one.
-    const suffix = target.isStream && restores !== undefined ? `+restore${restores}` : ''
-    const id = `${source.topic}+${source.partition}+${offset}${suffix}`
+    const { id: own, restores, undeletes } = this.topics.get(source) as TopicDescription
+    // Restores and undeletes reuse offsets. An index replaces the lost record, but a data stream drops the new one.
+    const suffix =
+      (restores === undefined ? '' : `+restore${restores}`) + (undeletes === undefined ? '' : `+undelete${undeletes}`)
+    const id = `${source.topic}+${source.partition}+${offset}${target.isStream ? suffix : ''}`
     const first = await this.firstId(target, source.topic, own)
     if (first === own) return id
     const origin = await this.fetchOrigin(source)

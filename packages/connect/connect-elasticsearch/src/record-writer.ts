@@ -63,6 +63,7 @@ export class RecordWriter {
 
   async write(records: readonly SinkRecord[]): Promise<void> {
     this.ids.forgetUnpromotedOrigins()
+    for (const record of records) if (this.reusesOffset(record)) this.ids.forgetTopic(record.source)
     const open = (): readonly SinkRecord[] => records.filter((record) => !this.done.has(record))
     for (let left = open(); left.length > 0; left = open()) await this.writeOnce(left)
     for (const { source, offset } of records) this.highest.set(source, Math.max(offset, this.highest.get(source) ?? 0))
@@ -203,12 +204,16 @@ export class RecordWriter {
       return false
     }
     const { topic } = (records[0] as SinkRecord).source
-    const isTruncated = records.some(({ source, offset }) => offset <= (this.highest.get(source) ?? -1))
+    const isTruncated = records.some((record) => this.reusesOffset(record))
     // An index that was filled from another one has its versions, but not its notes.
     if (isTruncated || current >= MIN_TIMESTAMP || !(await this.hasOnePartition(topic)))
       await this.versions.useTimestamps(target)
     // The versions in the index can be those of the topic before it was recreated.
     return (await this.versions.versionKind(target, topic)) === 'offsets'
+  }
+
+  private reusesOffset({ source, offset }: SinkRecord): boolean {
+    return offset <= (this.highest.get(source) ?? -1)
   }
 
   private reportOutdated(): void {
