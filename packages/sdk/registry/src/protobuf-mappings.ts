@@ -96,7 +96,8 @@ export function listMapping({ read, write }: Mapping): Mapping {
     read: (value) => (value as readonly unknown[]).map((one) => read(one)),
     write: (value) => {
       if (!Array.isArray(value)) throw mismatch('a list', value)
-      return value.map((one, at) => writeAt(write, one, at))
+      // Spreading turns the holes of a sparse array, which `map` skips, into undefined.
+      return [...(value as readonly unknown[])].map((one, at) => writeAt(write, one, at))
     },
   }
 }

@@ -1,5 +1,7 @@
 import { mismatch, toEnumerable } from './mismatch.ts'
 import type { Mapping } from './protobuf-mappings.ts'
+import { Decimal } from './values/decimal.ts'
+import { hasFields } from './values/record-value.ts'
 
 interface Long {
   toNumber(): number
@@ -36,17 +38,32 @@ function readList(message: unknown): unknown {
   return (message as { values: readonly unknown[] }).values.map(readJson)
 }
 
-function writeJson(value: unknown): unknown {
+/** Calls `toJSON` as `JSON.stringify` does, except that a `Buffer` is written like any other `Uint8Array`. */
+function applyToJson(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value
+  // The numbers of a `Struct` are doubles, so only a string keeps the digits of a longer one.
+  if (value instanceof Decimal)
+    return value.isQuoted || value.compare(value.toNumber()) !== 0 ? value.text : value.toNumber()
+  return 'toJSON' in value && typeof value.toJSON === 'function' ? Reflect.apply(value.toJSON, value, ['']) : value
+}
+
+function writeJson(given: unknown): unknown {
+  const value = applyToJson(given)
   if (value === null || value === undefined) return { nullValue: 0 }
   if (typeof value === 'number') return { numberValue: value }
   if (typeof value === 'string') return { stringValue: value }
   if (typeof value === 'boolean') return { boolValue: value }
   if (value instanceof Date) return writeJson(value.toJSON())
   if (Array.isArray(value)) return { listValue: writeList(value) }
-  return { structValue: writeStruct(value) }
+  return { structValue: writeFields(value) }
 }
 
 function writeStruct(value: unknown): unknown {
+  const json = applyToJson(value)
+  return writeFields(hasFields(json) ? json : value)
+}
+
+function writeFields(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) throw mismatch('an object', value)
   return {
     fields: Object.fromEntries(Object.entries(toEnumerable(value)).map(([name, part]) => [name, writeJson(part)])),
@@ -55,7 +72,7 @@ function writeStruct(value: unknown): unknown {
 
 function writeList(value: unknown): unknown {
   if (!Array.isArray(value)) throw mismatch('a list', value)
-  return { values: value.map(writeJson) }
+  return { values: Array.from(value, writeJson) }
 }
 
 /** Messages that hold any JSON. */

@@ -1,5 +1,5 @@
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest'
-import { SchemaError, schemaRegistry } from '../src/index.ts'
+import { Decimal, SchemaError, schemaRegistry } from '../src/index.ts'
 import { FakeRegistry } from './fake-registry.ts'
 import { decode, encode } from './round-trip.ts'
 
@@ -149,4 +149,27 @@ test('an Avro decimal can have an exponent, as small numbers do, but is never ro
     expect(await decode(format, await encode(format, { part }))).toEqual({ part: '0.00000010' })
   for (const part of [1e-9, '1e10', '1e999999999', '', Number.NaN])
     await expect(encode(format, { part })).rejects.toThrow('must be decimal(18,8)')
+})
+
+const SPARSE = Object.assign([], { length: 2 })
+
+test('a Struct has the result of toJSON, as JSON does', async () => {
+  const format = protobuf('import "google/protobuf/struct.proto"; message M { google.protobuf.Struct part = 1; }')
+  const roundTrip = async (part: unknown): Promise<unknown> => decode(format, await encode(format, { part }))
+  class Account {
+    readonly password = 'secret'
+    readonly #id = 7
+    toJSON(): object {
+      return { id: this.#id, since: new Date(0) }
+    }
+  }
+  const list = [new Account(), new URL('http://localhost/a'), new Decimal('1.50'), SPARSE, { toJSON: 1 }]
+  for (const part of [new Account(), { list }])
+    expect(await roundTrip(part)).toEqual(JSON.parse(JSON.stringify({ part })))
+  expect(await roundTrip({ id: new Decimal('9007199254740993') })).toEqual({ part: { id: '9007199254740993' } })
+})
+
+test.each(['int32', 'int64', 'double', 'bool', 'string'])('a hole in a list of %s is refused', async (type) => {
+  const format = protobuf(`message M { repeated ${type} part = 1; }`)
+  await expect(encode(format, { part: SPARSE })).rejects.toThrow('part.0 must be')
 })
