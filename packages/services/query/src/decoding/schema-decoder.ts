@@ -16,7 +16,10 @@ type SchemaLookup =
   | { readonly type: SchemaType; readonly isOnlyForValues: boolean }
   | { readonly missing: string; readonly isUnknown: boolean; readonly denial?: RegistryError }
 
-/** Binary data can look as if each record named another schema. After this many that do not exist, no further ones are requested. */
+/**
+ * Binary data can look as if each record named another schema. After this many that do not exist, no further ones are
+ * requested for similar records.
+ */
 const MAX_MISSING = 200
 /** A missing schema may be imported later, or permission to read it granted. */
 const REFETCH_MS = 60_000
@@ -47,6 +50,8 @@ export class SchemaDecoder {
   private readonly lookups = new Map<string, SchemaLookup>()
   /** When the registry was last asked for each schema that is missing. */
   private readonly missing = new Map<string, number>()
+  /** The keys of `missing` are grouped here by the kind of record that named them. */
+  private readonly missingByKind = new Map<string, Set<string>>()
   /** Why the last request to the registry failed. */
   private failure: string | null = null
 
@@ -70,7 +75,7 @@ export class SchemaDecoder {
     for (const record of records) {
       const bytes = record[part]
       const key = bytes === null ? null : schemaKeyOf(bytes, this.formatContext(record))
-      if (key !== null && this.needsFetch(cacheKey(key, record)))
+      if (key !== null && this.needsFetch(cacheKey(key, record), record))
         open.set(cacheKey(key, record), { schema: key, record })
     }
     if (open.size > 0) return this.load(registry, open).then(() => this.rejectDenied(records))
@@ -91,26 +96,39 @@ export class SchemaDecoder {
     return undefined
   }
 
-  private needsFetch(key: string): boolean {
+  private needsFetch(key: string, record: ConsumedRecord): boolean {
     const askedMs = this.missing.get(key)
     if (askedMs !== undefined) return performance.now() - askedMs >= REFETCH_MS
-    return !this.lookups.has(key) && this.missing.size < MAX_MISSING
+    return !this.lookups.has(key) && this.missingOfSimilar(record).size < MAX_MISSING
+  }
+
+  /** Records are similar by topic and binary length, so that binary keys do not hide the schemas of other keys. */
+  private missingOfSimilar(record: ConsumedRecord): Set<string> {
+    const kind = `${BINARY_LENGTHS.indexOf(record[this.options.part]?.length ?? 0)} ${record.topic}`
+    if (!this.missingByKind.has(kind)) this.missingByKind.set(kind, new Set())
+    return this.missingByKind.get(kind) as Set<string>
+  }
+
+  private addMissing(key: string, record: ConsumedRecord, lookup: SchemaLookup): void {
+    this.lookups.set(key, lookup)
+    this.missing.set(key, performance.now())
+    this.missingOfSimilar(record).add(key)
   }
 
   private async load(registry: SchemaRegistry, open: ReadonlyMap<string, SchemaUse>): Promise<void> {
     for (const [key, { schema, record }] of open) {
-      if (!this.needsFetch(key)) continue
+      if (!this.needsFetch(key, record)) continue
       try {
         await this.format?.prepareDecode?.(record[this.options.part] as Uint8Array, this.formatContext(record))
         const subject = topicSubject(this.formatContext(record))
         const { type } = await registry.admin.schemaWithId(schema, subject)
         this.lookups.set(key, { type, isOnlyForValues: await this.isOnlyForValues(registry, schema, subject) })
         this.missing.delete(key)
+        this.missingOfSimilar(record).delete(key)
       } catch (error) {
         const { message } = error as Error
         if (isForbidden(error)) {
-          this.lookups.set(key, { missing: message, isUnknown: false, denial: error })
-          this.missing.set(key, performance.now())
+          this.addMissing(key, record, { missing: message, isUnknown: false, denial: error })
           continue
         }
         if (isRetriable(error)) {
@@ -120,8 +138,10 @@ export class SchemaDecoder {
           for (const one of this.missing.keys()) this.missing.set(one, performance.now())
           continue
         }
-        this.lookups.set(key, { missing: message, isUnknown: error instanceof RegistryError && error.status === 404 })
-        this.missing.set(key, performance.now())
+        this.addMissing(key, record, {
+          missing: message,
+          isUnknown: error instanceof RegistryError && error.status === 404,
+        })
       }
     }
   }
@@ -144,7 +164,7 @@ export class SchemaDecoder {
     const context = this.formatContext(record)
     const key = schemaKeyOf(bytes, context)
     if (key === null) return type === null ? null : { schema: null, type, error: this.withoutSchema }
-    const answer = this.lookups.get(cacheKey(key, record)) ?? this.notFetched(key)
+    const answer = this.lookups.get(cacheKey(key, record)) ?? this.notFetched(key, record)
     const mayBeBinary = type === null && BINARY_LENGTHS.includes(bytes.length) && schemaKeyOf(bytes, { part }) === key
     // Keys are often binary. A value is more likely a corrupt record, unless the registry has no such schema.
     const isBinaryKey = mayBeBinary && part === 'key'
@@ -167,10 +187,10 @@ export class SchemaDecoder {
     return this.format === null ? 'no schema registry is configured' : 'it was not written with a schema registry'
   }
 
-  private notFetched(key: SchemaKey): SchemaLookup {
+  private notFetched(key: SchemaKey, record: ConsumedRecord): SchemaLookup {
     if (this.format === null)
       return { missing: `it was written with schema ${key}, and no schema registry is configured`, isUnknown: false }
-    if (this.missing.size < MAX_MISSING)
+    if (this.missingOfSimilar(record).size < MAX_MISSING)
       return { missing: this.failure ?? `schema ${key} is not loaded`, isUnknown: false }
     const missing = `the registry was not asked for schema ${key}, because it does not have ${MAX_MISSING} others`
     return { missing, isUnknown: true }

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { ConsumedRecord } from '@millrace/client'
-import { Decimal, type SchemaRegistry, schemaRegistry } from '@millrace/registry'
+import { Decimal, RegistryError, type SchemaRegistry, schemaRegistry } from '@millrace/registry'
 import { createTestCluster, freePorts } from '@millrace/testing'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { readPage, RecordDecoder, displayValue } from '../../src/index.ts'
@@ -187,4 +187,26 @@ it('reads the Avro decimals of an earlier release with bytesWithLength', async (
   const decoder = new RecordDecoder({ registry, bytesWithLength: true })
   const [old] = await decoder.decodeAll([record(Buffer.of(0, 0, 0, 0, id, 4, 0x04, 0xe2))])
   expect(old?.decoded.value).toMatchObject({ text: '"12.50"', error: null })
+})
+
+it.each([
+  ['another topic', 'other', 8],
+  ['the same topic', 't', 16],
+])('still loads a schema after many binary keys of %s seemed to name one', async (_, topic, length) => {
+  const schemaWithId = vi.fn<(id: number) => Promise<unknown>>((id) =>
+    id === 1 ? Promise.resolve({ type: 'AVRO' }) : Promise.reject(new RegistryError('read', 404, 40403, 'not found')),
+  )
+  const admin = { schemaWithId, versionsWithId: () => Promise.resolve([]) }
+  const registry = { admin, values: () => ({ decode: () => 8_192 }) } as unknown as SchemaRegistry
+  const decoder = new RecordDecoder({ registry })
+  const binary = Array.from({ length: 300 }, (_, at) => {
+    const key = Buffer.alloc(length)
+    key.writeInt32BE(1_000 + at, 1)
+    return { ...record(null, key), topic }
+  })
+  for (const { decoded } of await decoder.decodeAll(binary))
+    expect(decoded.key).toMatchObject({ decoder: 'hex', error: null })
+  expect(schemaWithId).toHaveBeenCalledTimes(200)
+  const [written] = await decoder.decodeAll([record(null, Buffer.from('0000000001808001', 'hex'))])
+  expect(written?.decoded.key).toMatchObject({ decoder: 'avro', text: '8192', error: null })
 })
