@@ -37,6 +37,11 @@ interface Strike {
 
 /** Some clients join or leave a group only when their fetch has returned, which takes 5 s with KafkaJS. */
 const MAX_FETCH_WAIT_MS = 250
+/**
+ * After a lost commit response, librdkafka's FindCoordinator request waits behind its fetch. While that takes longer
+ * than its retry backoff of 100 ms, it drops the coordinator again and again, and a correct service appears stuck.
+ */
+const RECOVERY_FETCH_WAIT_MS = 20
 const MAX_EVENTS = 100_000
 
 /** Traces the requests of a service, and injects faults into them. */
@@ -52,6 +57,7 @@ export class Traffic implements ExtraListeners {
   private readonly nameOf: TopicName
   private readonly startMs = steadyNow()
   private strike: Strike | null = null
+  private maxFetchWaitMs = MAX_FETCH_WAIT_MS
 
   constructor(ports: readonly number[], nameOf: TopicName) {
     this.ports = ports
@@ -126,7 +132,7 @@ export class Traffic implements ExtraListeners {
       const markFetched = (): void => positions.forEach((_, partition) => this.fetched.add(partition))
       if (api === 'Fetch') markFetched()
       return {
-        request: { ...fetch, maxWaitMs: Math.min(fetch.maxWaitMs, MAX_FETCH_WAIT_MS) },
+        request: { ...fetch, maxWaitMs: Math.min(fetch.maxWaitMs, this.maxFetchWaitMs) },
         onResponse: (response) => {
           if (work.onResponse?.(response) === 'close') return 'close'
           if (api === 'ShareFetch' && firstError(response) === null) markFetched()
@@ -155,6 +161,7 @@ export class Traffic implements ExtraListeners {
         event.problem = firstError(response)
         if (event.problem !== null) return 'pass'
         for (const key of offsetKeys(instance, request, summary)) this.committed.add(key)
+        if (api === 'OffsetCommit') this.maxFetchWaitMs = strike === null ? MAX_FETCH_WAIT_MS : RECOVERY_FETCH_WAIT_MS
         if (strike === null || strike !== this.strike) return 'pass'
         this.fire(strike, event, 'applied, but its response is lost')
         return 'close'
