@@ -14,6 +14,7 @@ export class ProcessGroup {
   private readonly child: ChildProcess
   private watchdog: ChildProcess | null = null
   private status: string | null = null
+  private isTerminating = false
 
   constructor(command: string | readonly string[], { cwd, env, onOutput }: ProcessOptions) {
     const [program = '', ...args] = typeof command === 'string' ? ['/bin/sh', '-c', command] : command
@@ -28,7 +29,11 @@ export class ProcessGroup {
     this.watchdog.on('error', () => this.kill())
     for (const stream of ['stdout', 'stderr'] as const)
       child[stream].setEncoding('utf8').on('data', (text: string) => onOutput(text, stream))
-    // A wrapper may exit long before the service. The pipes close when the last process that shares them has exited.
+    // As in a container, the children of a crashed command end with it. After SIGTERM, however, a wrapper may exit long
+    // before the service. The pipes close when the last process that shares them has exited.
+    child.on('exit', (code) => {
+      if (code !== 0 && !this.isTerminating) this.signal('SIGKILL')
+    })
     child.on('close', (code, signal) => {
       this.status = signal === null ? `exited with code ${code}` : `was ended by ${signal}`
       this.kill()
@@ -47,6 +52,7 @@ export class ProcessGroup {
   signal(signal: NodeJS.Signals): void {
     // After the kill, another process may get the ID.
     if (this.watchdog === null) return
+    this.isTerminating ||= signal === 'SIGTERM'
     try {
       process.kill(-(this.child.pid as number), signal)
     } catch {
