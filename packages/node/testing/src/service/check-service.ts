@@ -1,5 +1,6 @@
 import { MillraceError } from '@millrace/base'
 import { steadyNow, TestClock } from '../test-clock.ts'
+import { Stall } from './deployment.ts'
 import { describeEvents, explainFailure, explainInstability } from './findings.ts'
 import { type CheckSettings, readOptions, type ServiceCheckOptions } from './options.ts'
 import type { ServiceReport, ServiceRunResult } from './report.ts'
@@ -39,6 +40,7 @@ class ServiceCheck {
   private readonly timestamp = new TestClock().realMs() - INPUT_AGE_MS
   private readonly runs: ServiceRunResult[] = []
   private commitWindowMs = 0
+  private hasStalled = false
 
   constructor(settings: CheckSettings) {
     this.settings = settings
@@ -63,7 +65,7 @@ class ServiceCheck {
       const { unstable } = await this.runControl('no-faults-3', unordered)
       if (unstable !== null) return { ...unstable, runs: this.runs.filter((run) => !results.includes(run)) }
     }
-    const conclusion = conclude(results, { areNamed: names !== undefined })
+    const conclusion = conclude(results, { needsAll: names !== undefined || this.hasStalled })
     return { ...conclusion, guarantee, runs: this.runs, suggestedIgnore: [], notes: this.notes(first, orderedTopics) }
   }
 
@@ -144,6 +146,7 @@ class ServiceCheck {
     const recording = await this.record(name, { warmUp: commitNextPhase, fault }, expectation)
     const { interruption, results } = recording
     const reason = interruption?.message ?? null
+    this.hasStalled ||= interruption?.cause instanceof Stall
     if (interruption instanceof NotExercised)
       return this.report({ name, description, outcome: 'not exercised', reason }, recording)
     const differences = compare(expectation, results)
@@ -211,13 +214,14 @@ class ServiceCheck {
   }
 
   private notes(first: Recording, orderedTopics: readonly string[]): readonly string[] {
-    const { outputs, effects } = this.settings
+    const { outputs, effects, scenarios } = this.settings
     const unnamed = [...writtenTopics(first)].filter((topic) => !outputs.includes(topic))
     const unordered = outputs.filter((topic) => !orderedTopics.includes(topic))
     return [
       unnamed.length > 0 && `The service also writes to ${unnamed.join(', ')}, which was not compared; see --output.`,
       unordered.length > 0 &&
         `The order in ${unordered.join(', ')} was not checked, because its keys do not follow the order of the input.`,
+      outputs.length > 0 && !scenarios && 'Failed sends were not checked; see --scenario reject-output.',
       effects === undefined && 'Effects outside Kafka were not compared; see --effects.',
     ].filter((note) => note !== false)
   }

@@ -56,7 +56,7 @@ export interface ServiceRunResult {
 export interface ServiceReport {
   /**
    * `unstable` means that the results differ even without faults. `inconclusive` means that no scenario was exercised,
-   * or that one was not although the options named it.
+   * or that one was not although the options named it, or because the service hung or exited.
    */
   readonly verdict: 'passed' | 'failed' | 'unstable' | 'inconclusive'
   /** The verdict, as a sentence. */

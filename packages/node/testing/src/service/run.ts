@@ -21,7 +21,7 @@ export interface RunContext extends DeploymentDeps {
   readonly topics: ServiceTopics
 }
 
-/** A script could not inject its fault. The message says why. */
+/** A script could not inject its fault. The message says why, and the cause is the `Stall`, if there was one. */
 export class NotExercised extends Error {}
 
 export interface RunPlan {

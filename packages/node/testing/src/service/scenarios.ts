@@ -143,12 +143,12 @@ async function provoke({ feed, deployment, settings }: RunContext, hasCome: () =
   throw new NotExercised('The service committed all input without the request or the response that triggers the fault.')
 }
 
-/** A stall in a step that only prepares the fault says nothing about how the service handles the fault. */
+/** A stall in a step that prepares the fault may be a bug or a matter of setup, so the check is inconclusive. */
 async function asPrecondition<T>(step: Promise<T>, hint = ''): Promise<T> {
   try {
     return await step
   } catch (error) {
-    throw error instanceof Stall ? new NotExercised(`${hint}${error.message}`) : error
+    throw error instanceof Stall ? new NotExercised(`${hint}${error.message}`, { cause: error }) : error
   }
 }
 
@@ -206,7 +206,7 @@ async function terminate(context: RunContext, { trigger }: Fault): Promise<void>
   await restart(context)
 }
 
-const TWO_INSTANCES = 'Two instances must be able to run together; derive ports and IDs from MILLRACE_INSTANCE. '
+const TWO_INSTANCES = 'The service fails in a rebalance, or its ports and IDs do not depend on MILLRACE_INSTANCE. '
 
 /** Waits until the groups are stable with a fitting number of members, and every input partition has an owner. */
 async function rebalanced(

@@ -78,10 +78,10 @@ export function suggestIgnore(expectation: Expectation, results: readonly Result
   return rules
 }
 
-/** Concludes from the scenarios. If the user has named them, each must have been exercised. */
+/** Concludes from the scenarios. With `needsAll`, each must have been exercised. */
 export function conclude(
   scenarios: readonly Pick<ServiceRunResult, 'outcome'>[],
-  { areNamed }: { readonly areNamed: boolean },
+  { needsAll }: { readonly needsAll: boolean },
 ): Pick<ServiceReport, 'verdict' | 'summary'> {
   const {
     passed = [],
@@ -92,7 +92,7 @@ export function conclude(
   const rest = skipped.length === 0 ? '' : `; ${skipped.length} ${skipped.length === 1 ? 'was' : 'were'} not exercised`
   if (failed.length > 0)
     return { verdict: 'failed', summary: `The service failed ${failed.length} of ${exercised}${rest}.` }
-  if (passed.length === 0 || (areNamed && skipped.length > 0))
+  if (passed.length === 0 || (needsAll && skipped.length > 0))
     return { verdict: 'inconclusive', summary: `The check is inconclusive: ${exercised} passed${rest}.` }
   return { verdict: 'passed', summary: `The service passed ${exercised}${rest}.` }
 }

@@ -94,9 +94,16 @@ it('does not pass a scenario that it could not exercise', async () => {
   expect(report.verdict).toBe('inconclusive')
 })
 
+it('does not pass a service that stalls before a default scenario', { timeout: 600_000 }, async () => {
+  const report = await check('single')
+  expect(report.summary).toBe('The check is inconclusive: 6 scenarios passed; 3 were not exercised.')
+  expect(report.notes.join()).toContain('--scenario reject-output')
+})
+
 it.each<[Partial<ServiceCheckOptions>, RegExp]>([
   [{ command: ['no-such-program'] }, /could not be started .*ENOENT/],
   [{ command: 'echo no database; exit 3' }, /exited with code 3[^]*no database/],
+  [{ command: 'sleep 600 & exit 3' }, /exited with code 3/],
   [{ command: 'sleep 600', timeoutMs: 100 }, /did not connect to 127/],
   [{ reset: 'echo denied >&2; false' }, /--reset exited with code 1[^]*denied/],
   [{ outputs: ['invoice'] }, /invoice got no committed record. It wrote to invoices/],

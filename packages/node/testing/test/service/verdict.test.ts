@@ -87,9 +87,9 @@ it.each<[readonly string[], (run: number) => Result]>([
 
 it('never takes scenarios that were not exercised for passed', () => {
   const [passed, skipped] = [{ outcome: 'passed' }, { outcome: 'not exercised' }] as const
-  expect(conclude([skipped], { areNamed: false }).verdict).toBe('inconclusive')
-  expect(conclude([passed, skipped], { areNamed: true }).verdict).toBe('inconclusive')
-  expect(conclude([passed, skipped], { areNamed: false }).summary).toBe(
+  expect(conclude([skipped], { needsAll: false }).verdict).toBe('inconclusive')
+  expect(conclude([passed, skipped], { needsAll: true }).verdict).toBe('inconclusive')
+  expect(conclude([passed, skipped], { needsAll: false }).summary).toBe(
     'The service passed 1 scenario; 1 was not exercised.',
   )
 })
