@@ -168,7 +168,7 @@ function printSummaries(groups: readonly WithRetries<GroupSummary>[]): void {
   for (const { group, retries } of groups) {
     if (retries === undefined) continue
     const inMs = (retries.nextDueMs ?? 0) - nowMs
-    const next = inMs > 0 ? `the next in ${durationText(inMs)}` : 'the next is due'
+    const next = inMs > 0 ? `the next in ${durationText(inMs)}` : 'and the next is due now'
     print(`\n${displayName(group)} ${waitingRetriesText(retries)}, ${next}.\n`)
     print(`  ${displayName(lastErrorText(retries, nowMs))}\n`)
     print(`  To retry all now: ${withProgramName(releaseCommand(retries.topic))}\n`)
