@@ -1,5 +1,6 @@
 import {
   type BrokerActivity,
+  type ClientName,
   countText,
   durationText,
   listText,
@@ -7,6 +8,7 @@ import {
   PRODUCE_PHASES,
   SLOW_WAIT_MS,
   speedText,
+  sum,
   type Waits,
 } from '@millrace/base'
 import { brokerWarning, type Finding } from '../finding.ts'
@@ -50,7 +52,7 @@ export function diagnoseSlowWrites(activities: readonly BrokerActivity[]): reado
     const broker = commonEnd(links)
     const own = links.filter(({ leader, follower }) => leader === broker || follower === broker)
     const activity = known.find((candidate) => candidate.broker === broker)
-    findings.push((activity && likelyCause(activity, own)) ?? slowReplication(broker, own, activity))
+    findings.push((activity && likelyCause(activity, own, known)) ?? slowReplication(broker, own, activity))
     links = links.filter((link) => !own.includes(link))
   }
   return findings
@@ -80,17 +82,34 @@ function ownCauses(activity: BrokerActivity, waiting: readonly SlowLink[]): read
 }
 
 /** Leaders notice a cause that has just begun or ended while the follower's own means hide it, so less evidence counts. */
-function likelyCause(activity: BrokerActivity, links: readonly SlowLink[]): Finding | undefined {
-  const { broker, eventLoop, fsyncs, peakUtilization, spanMs } = activity
+function likelyCause(
+  activity: BrokerActivity,
+  links: readonly SlowLink[],
+  all: readonly BrokerActivity[],
+): Finding | undefined {
+  const { broker, eventLoop, fsyncs, peakUtilization, phases, spanMs } = activity
   const { stalls = 0, stalledMs = 0 } = eventLoop ?? {}
   const waiting = links.filter(({ follower }) => follower === broker)
   if (waiting.length === 0) return undefined
   const explains = (ms: number): boolean => waiting.every(({ meanMs }) => WAITS_PER_WRITE * ms >= meanMs)
   const hasStalled = stalledMs >= (MIN_SHARE / 2) * spanMs && explains(stalledMs / stalls)
-  if (hasStalled || peakUtilization >= SATURATED) return busyEventLoop(activity, waiting)[0]
+  const { slow: delayed, meanMs: delayMs } = phases.event_loop
+  const delaysOwnWrites = delayed >= MIN_EVENTS && waiting.every(({ meanMs }) => 2 * delayMs >= meanMs)
+  if (hasStalled || delaysOwnWrites || peakUtilization >= SATURATED) return busyEventLoop(activity, waiting)[0]
   const isSuspect = ({ count, slow, meanMs }: Waits): boolean =>
     explains(meanMs) || slow >= Math.max(MIN_EVENTS, (MIN_SHARE / WAITS_PER_WRITE) * count)
-  return fsyncs.some(isSuspect) ? slowDisk(activity, waiting) : undefined
+  // A leader counts the wait only after its own fsync, so a disk that is like its own does not explain it.
+  const leaders = all.filter((other) => waiting.some(({ leader }) => leader === other.broker))
+  const usual = leaders.flatMap((leader) => leader.fsyncs)
+  return fsyncs.some((own) => isSuspect(own) && standsOut(own, usual)) ? slowDisk(activity, waiting) : undefined
+}
+
+/** Returns whether these waits are more than twice as long as the usual ones, or slow more than twice as often. */
+function standsOut(own: Waits, usual: readonly Waits[]): boolean {
+  const total = sum(usual.map(({ count }) => count)) || 1
+  const usualMs = sum(usual.map(({ count, meanMs }) => count * meanMs)) / total
+  const usualShare = sum(usual.map(({ slow }) => slow)) / total
+  return own.meanMs > 2 * usualMs || own.slow > Math.max(MIN_EVENTS, 2 * usualShare * own.count)
 }
 
 function slowDisk(activity: BrokerActivity, waiting: readonly SlowLink[]): Finding {
@@ -126,7 +145,7 @@ function heaviestDiskUser({ traffic, spanMs }: BrokerActivity): { clause: string
       if (rate < HEAVY_BYTES_PER_SECOND || 2 * bytes < total) continue
       return {
         clause: `, which ${clientText(client)} ${verb} at ${speedText(rate)}`,
-        fix: `Limit it: ${quotaCommand(client, `${quota}=${Math.round(rate / 2e6)}MB`)}`,
+        fix: `Limit ${limitText(client, `${quota}=${Math.round(rate / 2e6)}MB`)}`,
       }
     }
   return null
@@ -161,7 +180,7 @@ function explainCpuUse({ broker, clients, spanMs }: BrokerActivity): { reason: s
     return { reason: '', fix: `Add brokers, or see its work in a CPU profile: millrace debug bundle --node ${broker}` }
   return {
     reason: ` Most requests come from ${clientText(client)}: ${countText(rate)} per second.`,
-    fix: `Have it send larger batches, add brokers, or limit it: ${quotaCommand(client, 'request_percentage=25')}`,
+    fix: `Have it send larger batches, add brokers, or limit ${limitText(client, 'request_percentage=25')}`,
   }
 }
 
@@ -188,6 +207,12 @@ function slowReplication(broker: number, links: readonly SlowLink[], activity?: 
   })
 }
 
+/** A quota cannot name an empty client id, so the command for such a client applies to its whole user. */
+function limitText(client: ClientName, setting: string): string {
+  const whom = client.clientId === '' ? `all clients of user ${client.user} together` : 'it'
+  return `${whom}: ${quotaCommand(client, setting)}`
+}
+
 function waitingText(waiting: readonly SlowLink[]): string {
   if (waiting.length === 0) return ''
   const leaders = `${waiting.length === 1 ? 'broker' : 'brokers'} ${listText(waiting.map(({ leader }) => leader))}`
@@ -200,8 +225,4 @@ function longestWait(links: readonly SlowLink[]): string {
 
 function writeTime({ phases }: BrokerActivity): string {
   return durationText(sum(PRODUCE_PHASES.map((phase) => (phase === 'quota' ? 0 : phases[phase].meanMs))))
-}
-
-function sum(values: readonly number[]): number {
-  return values.reduce((total, value) => total + value, 0)
 }

@@ -108,6 +108,26 @@ it.each([
   expect(diagnoseRequests([leader, { ...HEALTHY, ...change }])).toMatchObject([{ kind, subject: { name: '2' } }])
 })
 
+it.each([
+  ['event-loop-busy', { count: 116, slow: 30, meanMs: 34 }],
+  ['slow-follower', steady(1)],
+])('finds %s, and not a disk that is like that of the leader', (kind, loopWaits) => {
+  const fsyncs = (slow: number, meanMs: number) => [{ directory: '/data', count: 700, slow, meanMs }]
+  const followers = [{ follower: 2, count: 82, slow: 41, meanMs: 65 }]
+  const findings = diagnoseRequests([
+    { ...HEALTHY, broker: 1, fsyncs: fsyncs(35, 14), followers },
+    { ...HEALTHY, fsyncs: fsyncs(48, 17), phases: { ...HEALTHY.phases, event_loop: loopWaits } },
+  ])
+  expect(findings).toMatchObject([{ kind, subject: { name: '2' } }])
+})
+
+it('warns that the quota for a client without an id limits other clients too', () => {
+  const traffic = [{ user: 'ANONYMOUS', clientId: '', topic: 't', bytesIn: 3.6e9, bytesOut: 0, fileBytesOut: 0 }]
+  expect(texts({ phases: { ...HEALTHY.phases, disk: steady(170) }, traffic })).toEqual([
+    expect.stringContaining('Limit all clients of user ANONYMOUS together: millrace quota set --user ANONYMOUS p'),
+  ])
+})
+
 it('does not blame a follower for the wait of a leader whose network is slow', () => {
   const waitsFor = (follower: number, ms: number) => ({ ...HEALTHY, followers: [{ follower, ...steady(ms) }] })
   const findings = diagnoseRequests([
