@@ -1,7 +1,7 @@
 import type { Clock, LogFields, Logger } from '@millrace/base'
 import { LOG_LEVELS, type LoggerName, type LogLevel, parseLogLevel } from '@millrace/settings'
 import type { NodeConfig } from '../node-config.ts'
-import { shareableFields } from './shareable-fields.ts'
+import { shareableFields, withoutUrls } from './shareable-fields.ts'
 
 type LineLevel = Exclude<LogLevel, 'off'>
 
@@ -64,7 +64,8 @@ export class NodeLog {
       if (isEnabled) output[level](fields, event)
       else if (level === 'debug') return
       const time = new Date(this.deps.clock.wallMs()).toJSON()
-      const line = JSON.stringify({ level, time, ...shareableFields({ ...bound, ...fields }, name), event })
+      const shared = shareableFields({ ...bound, ...fields }, name)
+      const line = JSON.stringify({ level, time, ...shared, event: withoutUrls(event) })
       const kept = level === 'debug' ? this.debugLines : this.otherLines
       kept.add(line)
     }

@@ -30,7 +30,7 @@ export function shareableFields(fields: LogFields, logger: LoggerName | null): L
     (ROLE_FIELDS.has(name) && (logger === 'broker' || logger === 'controller'))
   const select = (name: string, value: unknown, depth: number): unknown => {
     if (value === null || value === undefined || typeof value === 'number' || typeof value === 'boolean') return value
-    if (typeof value === 'string') return isListed(name, value) ? value.slice(0, MAX_CHARACTERS) : LEFT_OUT
+    if (typeof value === 'string') return isListed(name, value) ? withoutUrls(value.slice(0, MAX_CHARACTERS)) : LEFT_OUT
     if (value instanceof Error) return shareableError(value)
     if (!Array.isArray(value) || depth === MAX_DEPTH) return LEFT_OUT
     const items = value.slice(0, MAX_ITEMS).map((item) => select(name, item, depth + 1))
@@ -39,9 +39,14 @@ export function shareableFields(fields: LogFields, logger: LoggerName | null): L
   return Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, select(name, value, 0)]))
 }
 
+/** A message can quote the URL of a setting, which can have credentials in several of its parts. */
+export function withoutUrls(text: string): string {
+  return text.replaceAll(/https?:\/\/\S+/gi, LEFT_OUT)
+}
+
 /** Only the messages of I/O errors are included, because a parser's message can quote its input. */
 function shareableError(error: Error): unknown {
-  if (error instanceof IoError) return error.message.slice(0, MAX_CHARACTERS)
+  if (error instanceof IoError) return withoutUrls(error.message.slice(0, MAX_CHARACTERS))
   const { name, message, stack = '', code } = error as Error & { readonly code?: unknown }
   const start = stack.indexOf(message)
   return {

@@ -59,6 +59,15 @@ it.each([
   expect(log.recent().lines.join()).not.toMatch(/hunter2|104,117/)
 })
 
+it('a kept line has no HTTP URL, even in its event or in a listed field', () => {
+  const { log, kept } = openLog()
+  const text = 'jwks=http://me:hunter2@idp.example/keys?key=hunter2 is unencrypted'
+  const listeners = 'SSL://kafka-1:9093'
+  log.logger('broker').warn({ problem: text, error: new IoError('EIO', '/data', text), listeners }, text)
+  expect(log.recent().lines.join()).not.toContain('hunter2')
+  expect(kept()).toMatchObject([{ listeners, event: 'jwks=(left out) is unencrypted' }])
+})
+
 it('a kept line has names, figures, I/O errors and stacks', () => {
   const { log, kept } = openLog()
   const fields = { topic: 'orders', voters: [1, 2], reason: 'its session expired', errors: ['NOT_CONTROLLER'] }
