@@ -65,6 +65,12 @@ it('a bundle has the data of each node, and no secret or record', LONG, async ()
   }
 })
 
+it('a bundle to which no node contributes is written, but the command fails', LONG, async () => {
+  const ended = await run(['debug', 'bundle', '-o', file, '--node', '9', ...connectTo(oncall)])
+  expect(ended).toMatchObject({ code: 1, stderr: expect.stringContaining('Could not collect node 9') })
+  expect(JSON.parse(read('manifest.json'))).toMatchObject({ nodes: [] })
+})
+
 it('two callers at once share a profile', LONG, async () => {
   const [one, other] = await Promise.all([1, 2].map(() => cluster.client.admin.nodes.profile(1, 2_000)))
   expect(one).toEqual(other)

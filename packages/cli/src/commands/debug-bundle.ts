@@ -8,6 +8,7 @@ import { BundleContents } from '../bundle/contents.ts'
 import { addNodeFiles } from '../bundle/node-files.ts'
 import type { ConnectionSettings } from '../client-settings.ts'
 import { findNodes, withOwnAdmin } from '../cluster-nodes.ts'
+import { commandProcess } from '../command-process.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { displayName, note, print, printJson } from '../output.ts'
 import { runChecks } from './doctor.ts'
@@ -19,7 +20,7 @@ interface BundleOptions extends ClusterOptions {
   readonly node?: readonly number[]
 }
 
-/** Writes a debug bundle with everything that can be collected, and names the rest. */
+/** Writes a debug bundle with what can be collected, and names the rest. The exit code is 1 if it has no node. */
 export async function takeBundle(options: BundleOptions): Promise<void> {
   const takenAt = new Date().toISOString()
   const name = `millrace-bundle-${takenAt.replaceAll(/[-:]|\.\d+/g, '')}`
@@ -44,6 +45,7 @@ export async function takeBundle(options: BundleOptions): Promise<void> {
   bundle.addJson('manifest.json', manifest)
   const archive = await createArchive(name, files)
   await writeFile(file, archive, { mode: 0o600 }).catch(notWritable)
+  if (nodes.length === 0) commandProcess().exitCode = 1
   if (options.json === true) return printJson({ file, bytes: archive.length, ...manifest })
   for (const { what, why } of missing) note(`Could not collect ${what}: ${displayName(why)}`)
   print(`Wrote ${file} (${sizeText(archive.length)}), with the data of ${pluralize(nodes.length, 'node')}.\n`)
