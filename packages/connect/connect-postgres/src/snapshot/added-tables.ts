@@ -1,4 +1,4 @@
-import { hasElapsed, type SourceItem } from '@millrace/cdc'
+import { hasElapsed, selectOverride, type SourceItem } from '@millrace/cdc'
 import type { SourceMap } from '@millrace/connect'
 import { type Client, DatabaseError } from 'pg'
 import type { Overlap } from '../changes/logged-tables.ts'
@@ -11,6 +11,7 @@ import { SHORT_LOCK_MS, unlessLocked } from '../server/locks.ts'
 import { StaleTableName } from '../tables/table-ddl.ts'
 import { hasTruncations } from '../tables/table-filter.ts'
 import { listPartitions } from '../tables/current-tables.ts'
+import { ForeignKeys } from '../tables/foreign-keys.ts'
 import { type PublishedTable, publishedTables, fromClause } from '../tables/published-tables.ts'
 import { tableKey, type NamedTable, TopicTables } from '../tables/topic-tables.ts'
 import { Snapshot } from './snapshot.ts'
@@ -79,6 +80,8 @@ export class AddedTables {
   /** What is pending until streaming reaches it. */
   private found: { readonly findings: CatalogState; readonly wanted: readonly Placement[] } | null = null
   private unread: UnreadTable[] = []
+  /** The foreign keys at the time when `unread` was listed. */
+  private foreignKeys = new ForeignKeys([])
   private open: OpenTable | null = null
   /** Tables whose records may not be in the topics yet. They are when the offset has passed `lsn`. */
   private unconfirmed: readonly { readonly id: number; readonly lsn: number }[]
@@ -106,7 +109,12 @@ export class AddedTables {
     const { findings, wanted } = this.found
     this.found = null
     await this.search.apply(findings)
-    this.unread = this.search.unread(findings, wanted).filter(({ table }) => this.isDue(table.id))
+    this.foreignKeys = await ForeignKeys.read(this.deps.sql)
+    const due = this.search.unread(findings, wanted).filter(({ table }) => this.isDue(table.id))
+    // Signals come last, because they can trigger snapshots of the other tables.
+    this.unread = this.foreignKeys
+      .parentsFirst(due, ({ table }) => table.id)
+      .toSorted((one, other) => Number(this.isForSignals(one.table)) - Number(this.isForSignals(other.table)))
     await this.openNext()
     return null
   }
@@ -168,11 +176,9 @@ export class AddedTables {
     const tables = misplaced.filter((table) => this.needsRows(table, own.names[0]))
     for (const table of misplaced)
       if (!tables.includes(table) && this.isDue(table.id)) await this.attempt(table, () => own.assign(sql, [table]))
-    // Signals can trigger snapshots of the other tables.
-    const [signals = [], others = []] = [true, false].map((is) => tables.filter((one) => this.isForSignals(one) === is))
-    if (!this.hasSearched) this.oldSignals = signals.find((one) => this.isOld(one))?.id ?? null
+    if (!this.hasSearched) this.oldSignals = tables.find((one) => this.isForSignals(one) && this.isOld(one))?.id ?? null
     this.hasSearched = true
-    return [...others, ...signals]
+    return tables
   }
 
   /** A table that only lost its key needs no snapshot: its rows are already in the topic. */
@@ -291,6 +297,10 @@ export class AddedTables {
     if (topics.hasFormerRows(name) && !hasTruncations(context.config)) warnings.replaced(name)
     // A chunk of an incremental snapshot may be from the former table.
     log.snapshot.onTableReplaced(table.path)
+    // The truncate event cascades in a copy. A custom SELECT may not return all rows of a dependent table.
+    if (topics.has(name) && hasTruncations(context.config))
+      for (const path of this.foreignKeys.dependents(table.id))
+        if (selectOverride(context.properties, path) === null) topics.release(tableKey(path))
     topics.expectRows(name)
     log.noteTables()
     const after = new TopicTables(topics.text)

@@ -22,6 +22,7 @@ import { type Chunk, CopyReader } from '../server/copy-reader.ts'
 import { isMissing, LostConnection } from '../server/errors.ts'
 import { isLocked, SHORT_LOCKS } from '../server/locks.ts'
 import { type LoggedColumn, readableTable } from '../tables/catalog.ts'
+import { ForeignKeys } from '../tables/foreign-keys.ts'
 import {
   whereClause,
   describeTable,
@@ -33,6 +34,7 @@ import {
   publishedTables,
   fromClause,
 } from '../tables/published-tables.ts'
+import { hasTruncations } from '../tables/table-filter.ts'
 
 interface CommonDeps {
   readonly config: PostgresConfig
@@ -181,7 +183,9 @@ export class Snapshot {
     if (deps.later !== undefined) return [deps.later]
     const { config, events, includes, publications, sql } = deps
     const included = (await publishedTables(sql, publications)).filter(({ path }) => includes(path))
-    return [...inSnapshotOrder(included.filter(snapshotFilter(config, events)), config)]
+    const tables = inSnapshotOrder(included.filter(snapshotFilter(config, events)), config)
+    if (deps.truncated.length === 0 || !hasTruncations(config)) return [...tables]
+    return (await ForeignKeys.read(sql)).parentsFirst(tables, ({ id }) => id)
   }
 
   /** Starts a table. It may have changed since the snapshot was taken, but cannot while it is read. Returns null if it is skipped or retried. */

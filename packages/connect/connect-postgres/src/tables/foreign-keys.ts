@@ -1,0 +1,62 @@
+import type { Client } from 'pg'
+import { queryWithTimeout } from '../server/connection.ts'
+
+export interface ForeignKey {
+  /** The OID of the referenced table. */
+  readonly parent: number
+  /** The OID of the referencing table. */
+  readonly child: number
+  readonly childPath: readonly [string, string]
+  /** Deleting a referenced row deletes or changes the rows that reference it. */
+  readonly cascades: boolean
+}
+
+type KeyFilter = (key: ForeignKey) => boolean
+
+const isCascading: KeyFilter = ({ cascades }) => cascades
+
+const FOREIGN_KEYS = `
+  SELECT confrelid AS parent, conrelid AS child, ARRAY[nspname, relname]::text[] AS "childPath",
+    confdeltype IN ('c', 'n', 'd') AS cascades
+  FROM pg_constraint JOIN pg_class c ON c.oid = conrelid JOIN pg_namespace n ON n.oid = relnamespace
+  WHERE contype = 'f'`
+
+/**
+ * The foreign keys of the database. In a copy that has them too, the truncate event of a table also removes rows of
+ * the tables that reference it, so those rows have to follow the event.
+ */
+export class ForeignKeys {
+  private readonly byChild: ReadonlyMap<number, readonly ForeignKey[]>
+  private readonly keys: readonly ForeignKey[]
+
+  constructor(keys: readonly ForeignKey[]) {
+    this.keys = keys
+    this.byChild = Map.groupBy(keys, ({ child }) => child)
+  }
+
+  static async read(sql: Client): Promise<ForeignKeys> {
+    return new ForeignKeys((await sql.query<ForeignKey>(queryWithTimeout(FOREIGN_KEYS))).rows)
+  }
+
+  /** Sorts tables after those that they reference. A table has more ancestors than its parents, except in a cycle. */
+  parentsFirst<One>(tables: readonly One[], idOf: (table: One) => number): One[] {
+    const count = (table: One, follows: KeyFilter): number => this.withAncestors(idOf(table), follows).size
+    return tables
+      .map((table) => ({ table, all: count(table, () => true), cascading: count(table, isCascading) }))
+      .toSorted((one, other) => one.all - other.all || one.cascading - other.cascading)
+      .map(({ table }) => table)
+  }
+
+  /** Returns the tables that a delete cascades to, except those in a cycle with it, which would be read forever. */
+  dependents(id: number): readonly ForeignKey['childPath'][] {
+    const cascading = this.keys.filter(isCascading)
+    const ancestors = this.withAncestors(id, isCascading)
+    return cascading.filter(({ parent, child }) => parent === id && !ancestors.has(child)).map((key) => key.childPath)
+  }
+
+  private withAncestors(id: number, follows: KeyFilter): ReadonlySet<number> {
+    const found = new Set([id])
+    for (const one of found) for (const key of this.byChild.get(one) ?? []) if (follows(key)) found.add(key.parent)
+    return found
+  }
+}
