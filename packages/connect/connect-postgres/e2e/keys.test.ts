@@ -74,3 +74,17 @@ it.skipIf(!HAS_SERVERS)('the rest of a key whose generated column is not publish
   await database.sql.query("INSERT INTO t VALUES (1, 'B')")
   expect([...rows, ...(await run.take(1))].map(({ key }) => key?.value)).toEqual([null, null])
 })
+
+it.skipIf(!HAS_SERVERS)('new tables are read in the order of table.include.list', async () => {
+  await using database = await createDatabase(
+    server,
+    'CREATE TABLE t (id integer PRIMARY KEY); INSERT INTO t VALUES (0)',
+  )
+  await using run = await database.read({ 'table.include.list': 'public.t,public.folders,public.files' })
+  await run.take(1)
+  await database.sql.query(
+    `CREATE TABLE folders (id integer PRIMARY KEY); INSERT INTO folders VALUES (1);
+     CREATE TABLE files (id integer PRIMARY KEY, folder integer); INSERT INTO files VALUES (2, 1)`,
+  )
+  expect((await run.take(2)).map(({ key }) => key?.value)).toEqual([{ id: 1 }, { id: 2 }])
+})

@@ -1,4 +1,4 @@
-import { hasElapsed, selectOverride, type SourceItem } from '@millrace/cdc'
+import { hasElapsed, inSnapshotOrder, selectOverride, type SourceItem } from '@millrace/cdc'
 import type { SourceMap } from '@millrace/connect'
 import { type Client, DatabaseError } from 'pg'
 import type { Overlap } from '../changes/logged-tables.ts'
@@ -110,11 +110,7 @@ export class AddedTables {
     this.found = null
     await this.search.apply(findings)
     this.foreignKeys = await ForeignKeys.read(this.deps.sql)
-    const due = this.search.unread(findings, wanted).filter(({ table }) => this.isDue(table.id))
-    // Signals come last, because they can trigger snapshots of the other tables.
-    this.unread = this.foreignKeys
-      .parentsFirst(due, ({ table }) => table.id)
-      .toSorted((one, other) => Number(this.isForSignals(one.table)) - Number(this.isForSignals(other.table)))
+    this.unread = this.inOrder(this.search.unread(findings, wanted).filter(({ table }) => this.isDue(table.id)))
     await this.openNext()
     return null
   }
@@ -179,6 +175,14 @@ export class AddedTables {
     if (!this.hasSearched) this.oldSignals = tables.find((one) => this.isForSignals(one) && this.isOld(one))?.id ?? null
     this.hasSearched = true
     return tables
+  }
+
+  /** The signaling table comes last, because its signals can trigger snapshots of the others. */
+  private inOrder(unread: readonly UnreadTable[]): UnreadTable[] {
+    const named = unread.map((one) => ({ ...one, path: one.table.path }))
+    return this.foreignKeys
+      .parentsFirst(inSnapshotOrder(named, this.deps.context.config), ({ table }) => table.id)
+      .toSorted((one, other) => Number(this.isForSignals(one)) - Number(this.isForSignals(other)))
   }
 
   /** A table that only lost its key needs no snapshot: its rows are already in the topic. */
