@@ -232,6 +232,12 @@ export interface LoadedLog {
   readonly committedEnd: number | null
   /** Like `CopiedLog.append`, but the batches also keep their leader epochs. CORRUPT_MESSAGE: they are damaged, or do not continue the log. */
   load(batches: readonly Uint8Array[]): ErrorCode
+  /** Whether the log has neither batches nor producer state. */
+  readonly isBlank: boolean
+  /** Gives a blank log and its followers the producer state below it. Returns false unless it leads and is loading. */
+  inheritProducers(state: Uint8Array): boolean
+  /** Whether that state is on disk, and all in-sync followers have acknowledged the sessions that brought it. */
+  readonly isStateReplicated: boolean
 }
 
 /** The replicas of this broker. */

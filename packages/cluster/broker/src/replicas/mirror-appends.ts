@@ -60,6 +60,26 @@ export class MirrorAppends implements CopiedLog, LoadedLog {
     return this.log.writtenMs
   }
 
+  get isBlank(): boolean {
+    const { log, producers } = this.replica
+    return log.logStart === log.endOffset && producers.size === 0
+  }
+
+  get isStateReplicated(): boolean {
+    const { image, machine, log } = this.replica
+    const following = machine.followers.filter(({ durableEnd }) => durableEnd >= log.logStart)
+    if (this.log.appendsBlocked) return false
+    return image.isr.every((id) => id === image.leader || following.some(({ brokerId }) => brokerId === id))
+  }
+
+  inheritProducers(state: Uint8Array): boolean {
+    if (!this.isBlank || !this.isLoading || this.replica.leaderError() !== ErrorCode.NONE) return false
+    this.log.inheritProducers(state)
+    // A follower gets the state only at the start of a session.
+    this.replica.endSessions()
+    return true
+  }
+
   openTransactions(): readonly ProducerView[] {
     const open: ProducerView[] = []
     for (const producer of this.replica.producers.all()) {

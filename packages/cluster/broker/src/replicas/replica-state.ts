@@ -35,4 +35,6 @@ export interface ReplicaState {
 export interface LeaderReplica extends ReplicaState {
   /** Reports a write up to `endOffset` to the state machine, and has it sent to the followers. */
   appended(endOffset: number): void
+  /** Makes all followers begin new sessions. */
+  endSessions(): void
 }

@@ -324,6 +324,10 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
         session.close()
   }
 
+  endSessions(): void {
+    for (const peer of this.image.replicas) this.step({ kind: 'peerClosed', peer })
+  }
+
   appended(endOffset: number): void {
     this.step({ kind: 'appended', endOffset, generation: this.log.generation })
     for (const session of this.sessions) session.wake()

@@ -32,6 +32,18 @@ export async function* readTier(bucket: Bucket, partition: TieredPartition, head
   }
 }
 
+/** The offset of the first segment that was uploaded at `sinceMs` or later, or the end offset if there is none. */
+export async function firstUploadedSince(
+  bucket: Bucket,
+  partition: TieredPartition,
+  head: TierHead,
+  sinceMs: number,
+): Promise<number> {
+  for await (const { baseOffset, uploadedMs } of listSegments(bucket, partition, head))
+    if (uploadedMs >= sinceMs) return Math.max(baseOffset, head.startOffset)
+  return head.endOffset
+}
+
 async function* listSegments(bucket: Bucket, partition: TieredPartition, head: TierHead): AsyncIterable<RemoteSegment> {
   if (head.manifest === null || head.startOffset >= head.endOffset) return
   const read = async <T>(name: string, decode: (bytes: Uint8Array, key: string) => T): Promise<T> =>

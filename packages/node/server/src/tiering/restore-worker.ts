@@ -5,7 +5,9 @@ import { isTransactional, splitBatches } from '@millrace/records'
 import {
   type Bucket,
   type DamageHandler,
+  damageIn,
   listPoints,
+  mapConcurrently,
   openPoint,
   readLogs,
   readTier,
@@ -18,6 +20,7 @@ import { fenceClients } from './restore-fencing.ts'
 import { LogWriter } from './restore-log-writer.ts'
 import { describeDamage, tieredPartition } from './restore-points.ts'
 import type { TieringNode } from './snapshots.ts'
+import { readTieredProducers } from './undelete-producers.ts'
 
 const LOGS_PER_TURN = 2000
 const MAX_REPORTED_DAMAGE = 1000
@@ -70,6 +73,8 @@ export class RestoreWorker {
   private readonly bucket: Bucket
   private readonly task: RestoreTask
   private readonly status: WorkerStatus = { done: [], bytes: 0, steps: 0, damage: [], failure: null }
+  /** The replicas that have got all the producer state that their remote tier can give. */
+  private readonly inherited = new WeakSet<Replica>()
   private point: RestorePoint | null = null
   private isBusy = false
 
@@ -112,7 +117,15 @@ export class RestoreWorker {
     const led = await this.findLeaderLogs(point)
     if (led === null) return
     if (this.task.kind === 'fence') return this.fence(led)
+    const isUndelete = this.task.kind === 'load' && this.task.targetId !== ZERO_UUID
+    const lacking = isUndelete ? led.filter((one) => this.lacksProducers(one)) : []
+    if (lacking.length > 0) {
+      this.status.done = []
+      await mapConcurrently(lacking, (one) => this.inheritProducers(point, one))
+      return
+    }
     this.status.done = led
+      .filter(({ log, replica }) => !isUndelete || log.head === null || replica.copied.isStateReplicated)
       .filter(({ log, replica }) => (replica.copied.committedEnd ?? -1) >= log.endOffset)
       .map(({ index }) => index)
     const behind = led.filter(
@@ -158,6 +171,26 @@ export class RestoreWorker {
       else this.status.steps += removed
     }
     this.status.done = done
+  }
+
+  private lacksProducers({ log, replica }: LeaderLog): boolean {
+    return log.head !== null && replica.copied.isLoading && replica.copied.isBlank && !this.inherited.has(replica)
+  }
+
+  /** A damaged segment does not keep the rest of the topic from coming back. */
+  private async inheritProducers(point: RestorePoint, { log, replica }: LeaderLog): Promise<void> {
+    const state = await readTieredProducers(this.bucket, point, log, (bytes) => {
+      this.status.steps++
+      return this.pace(log, bytes)
+    }).catch((error: unknown) => {
+      this.broker.world.log.warn(
+        { topic: replica.topic, partition: log.partition, problem: damageIn(error) },
+        'the remote tier of an undeleted partition is damaged; a retry of one of its batches is not detected',
+      )
+      return null
+    })
+    this.status.steps++
+    if (state === null || replica.copied.inheritProducers(state)) this.inherited.add(replica)
   }
 
   private async load(point: RestorePoint, writers: ReadonlyMap<SavedLog, LogWriter>): Promise<void> {

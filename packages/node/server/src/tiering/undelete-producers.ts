@@ -1,0 +1,35 @@
+import { ReplicaProducers } from '@millrace/broker'
+import { baseOffset, nextOffset, splitBatches } from '@millrace/records'
+import { type Bucket, firstUploadedSince, readTier, type RestorePoint, type SavedLog } from '@millrace/tiering'
+import { tieredPartition } from './restore-points.ts'
+
+/** By default, Java's producer retries a batch for two minutes, and librdkafka for five. */
+const RETRY_WINDOW_MS = 15 * 60_000
+
+/**
+ * Rebuilds the producer state below a log's packs from its newest remote segments, because the bucket has no snapshot
+ * of it. Resolves with null if they have no producers. `pace` is called after each download.
+ */
+export async function readTieredProducers(
+  bucket: Bucket,
+  point: RestorePoint,
+  log: SavedLog,
+  pace: (bytes: number) => Promise<void>,
+): Promise<Uint8Array | null> {
+  if (log.head === null) return null
+  const partition = tieredPartition(point, log)
+  const startOffset = await firstUploadedSince(bucket, partition, log.head, point.takenMs - RETRY_WINDOW_MS)
+  const producers = new ReplicaProducers()
+  let end = -1
+  for await (const { batches } of readTier(bucket, partition, { ...log.head, startOffset })) {
+    // Sequence numbers from before a hole are outdated, so the next batches of their producers would be rejected.
+    if (baseOffset(batches, 0) !== end) producers.load(null, baseOffset(batches, 0))
+    for (const batch of splitBatches(batches)) {
+      producers.replay(batch, 0)
+      end = nextOffset(batch, 0)
+    }
+    producers.offsetsAdvanced(end, startOffset, end)
+    await pace(batches.length)
+  }
+  return end === log.tailOffset && producers.size > 0 ? producers.snapshotBelow(end) : null
+}
