@@ -118,10 +118,10 @@ export class RestoreWorker {
     if (led === null) return
     if (this.task.kind === 'fence') return this.fence(led)
     const isUndelete = this.task.kind === 'load' && this.task.targetId !== ZERO_UUID
-    const lacking = isUndelete ? led.filter((one) => this.lacksProducers(one)) : []
-    if (lacking.length > 0) {
+    const blank = isUndelete ? led.filter((one) => this.isMissingProducers(one)) : []
+    if (blank.length > 0) {
       this.status.done = []
-      await mapConcurrently(lacking, (one) => this.inheritProducers(point, one))
+      await mapConcurrently(blank, (one) => this.inheritProducers(point, one))
       return
     }
     this.status.done = led
@@ -173,7 +173,7 @@ export class RestoreWorker {
     this.status.done = done
   }
 
-  private lacksProducers({ log, replica }: LeaderLog): boolean {
+  private isMissingProducers({ log, replica }: LeaderLog): boolean {
     return log.head !== null && replica.copied.isLoading && replica.copied.isBlank && !this.inherited.has(replica)
   }
 
