@@ -42,7 +42,7 @@ export interface AclFilter extends Partial<Omit<Acl, 'resourceType' | 'patternTy
 
 export declare function aclsFor(application: Application): Required<NewAcl>[];
 
-export declare class Admin {
+export declare class Admin extends BackupAdmin {
   readonly groups: GroupAdmin;
   readonly shareGroups: ShareGroupAdmin;
   readonly configs: ConfigAdmin;
@@ -52,13 +52,14 @@ export declare class Admin {
   readonly features: FeatureAdmin;
   readonly quorum: QuorumAdmin;
   readonly logDirs: LogDirAdmin;
+  readonly nodes: NodeAdmin;
   readonly transactions: TransactionAdmin;
   createTopic(topic: NewTopic, options?: ChangeOptions): Promise<void>;
   createTopics(topics: readonly NewTopic[], options?: ChangeOptions): Promise<void>;
   deleteTopic(topic: TopicRef, options?: CallOptions): Promise<void>;
   deleteTopics(topics: readonly TopicRef[], options?: CallOptions): Promise<void>;
   createPartitions(name: string, total: number, options?: NewPartitionsOptions): Promise<void>;
-  listTopics(options?: CallOptions): Promise<readonly TopicMetadata[]>;
+  listTopics(options?: TopicListOptions): Promise<readonly TopicListing[]>;
   topicPages(options?: CallOptions): AsyncGenerator<readonly TopicMetadata[], void, undefined>;
   describeTopic(topic: TopicRef, options?: CallOptions): Promise<TopicMetadata>;
   authorizedTopicOperations(topic: string, options?: CallOptions): Promise<readonly Acl['operation'][] | null>;
@@ -90,14 +91,6 @@ export declare class Admin {
   deleteRecordsOf(deletions: readonly RecordDeletion[], options?: CallOptions): Promise<readonly number[]>;
   writeBatch(topicPartition: TopicPartition, batch: Uint8Array, options?: CallOptions): Promise<number>;
   producers(topic: string, partition: number, options?: CallOptions): Promise<readonly PartitionProducer[]>;
-  backUpCluster(options?: BackupOptions): Promise<BackupReport>;
-  backupStatus(options?: CallOptions): Promise<BackupStatus | null>;
-  restoreCluster(url: string, options?: RestoreOptions): Promise<RestoreReport>;
-  restoreTopic(topic: string, options?: RestoreTopicOptions): Promise<TopicRestoreReport>;
-  backUpAndDeleteTopic(name: string, options?: DeletionOptions): Promise<DeletionReport>;
-  undeleteTopic(name: string, options?: UndeleteOptions): Promise<UndeleteReport>;
-  listRestorePoints(options?: BucketOptions): Promise<readonly RestorePoint[]>;
-  verifyBackup(options?: RestorePointOptions): Promise<BackupVerification>;
   close(): void;
 }
 
@@ -189,6 +182,10 @@ export interface BackupStatus extends Pick<BackupReport, 'bytes' | 'uncoveredTop
   readonly ageMs: number;
   readonly intervalMs: number;
   readonly failure: string | null;
+  readonly closedTopics?: readonly {
+    readonly name: string;
+    readonly state: 'deleting' | 'undeleting' | 'restoring';
+  }[];
 }
 
 export interface BackupVerification {
@@ -346,7 +343,9 @@ export interface ClientQuotas {
 /** @deprecated */
 export interface ClientSocket {
   write(parts: readonly Uint8Array[], written?: (error?: Error | null) => void): void;
-  destroy(): void;
+  destroy(options?: {
+    readonly reset: boolean;
+  }): void;
 }
 
 /** @deprecated */
@@ -892,6 +891,7 @@ export interface GroupListing {
 export interface GroupListOptions extends CallOptions {
   readonly states?: readonly string[];
   readonly types?: readonly string[];
+  readonly describableOnly?: boolean;
 }
 
 export interface GroupMember {
@@ -985,6 +985,11 @@ export interface LogDirReplica extends TopicPartition {
   readonly remote?: RemoteLog;
 }
 
+export interface LogLevelChange {
+  readonly logger?: string;
+  readonly level: string | null;
+}
+
 export interface LoweredOffset {
   readonly group: string;
   readonly topic: string;
@@ -1070,6 +1075,34 @@ export interface NewTopic {
   readonly replicationFactor?: number;
   readonly assignments?: readonly (readonly number[])[];
   readonly configs?: Readonly<Record<string, string>>;
+}
+
+export declare class NodeAdmin {
+  logging(nodeId: number, options?: CallOptions): Promise<NodeLogging>;
+  setLogLevel(nodeId: number, change: LogLevelChange, options?: CallOptions): Promise<NodeLogging>;
+  logRequests(nodeId: number, client: RequestLogging, options?: CallOptions): Promise<NodeLogging>;
+  report(nodeId: number, options?: CallOptions): Promise<NodeDebugReport>;
+  metrics(nodeId: number, options?: CallOptions): Promise<string>;
+  profile(nodeId: number, durationMs: number, options?: CallOptions): Promise<object>;
+}
+
+export interface NodeDebugReport {
+  readonly status: Readonly<Record<string, unknown>>;
+  readonly settings: Readonly<Record<'static' | 'cluster' | 'broker', Readonly<Record<string, string | null>>>>;
+  readonly activity: object | null;
+  readonly log: {
+    readonly lines: readonly string[];
+    readonly debugLines: readonly string[];
+    readonly dropped: number;
+  };
+}
+
+export interface NodeLogging {
+  readonly levels: Readonly<Record<string, string>>;
+  readonly clients: readonly {
+    readonly clientId: string;
+    readonly remainingMs: number;
+  }[];
 }
 
 export declare class NonRetriableError extends Error {
@@ -1414,6 +1447,11 @@ export interface RequestEvent {
   readonly error: Error | null;
 }
 
+export interface RequestLogging {
+  readonly clientId: string;
+  readonly durationMs: number;
+}
+
 export interface RequestMetrics {
   readonly api: string;
   readonly count: number;
@@ -1676,6 +1714,14 @@ export interface TokenOptions {
   readonly userClaim?: string;
 }
 
+export interface TopicListing extends TopicMetadata {
+  readonly authorizedOperations?: readonly Acl['operation'][] | null;
+}
+
+export interface TopicListOptions extends CallOptions {
+  readonly authorizedOperations?: boolean;
+}
+
 export interface TopicMetadata {
   readonly name: string;
   readonly topicId: string;
@@ -1857,6 +1903,17 @@ interface ArgumentContext {
 }
 
 type Attributes = Record<string, string | number | boolean>;
+
+declare class BackupAdmin {
+  backUpCluster(options?: BackupOptions): Promise<BackupReport>;
+  backupStatus(options?: CallOptions): Promise<BackupStatus | null>;
+  restoreCluster(url: string, options?: RestoreOptions): Promise<RestoreReport>;
+  restoreTopic(topic: string, options?: RestoreTopicOptions): Promise<TopicRestoreReport>;
+  backUpAndDeleteTopic(name: string, options?: DeletionOptions): Promise<DeletionReport>;
+  undeleteTopic(name: string, options?: UndeleteOptions): Promise<UndeleteReport>;
+  listRestorePoints(options?: BucketOptions): Promise<readonly RestorePoint[]>;
+  verifyBackup(options?: RestorePointOptions): Promise<BackupVerification>;
+}
 
 type Codec = unknown;
 

@@ -368,6 +368,7 @@ export interface TopicDescription {
   readonly id: string;
   readonly partitions: number;
   readonly restores?: number;
+  readonly undeletes?: number;
 }
 
 export interface TopicPartition {

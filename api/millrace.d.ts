@@ -77,6 +77,7 @@ export interface PlannedChange {
 
 export interface PlanOptions extends TargetOptions {
   readonly updateSecrets?: boolean | undefined;
+  readonly rotatePasswords?: readonly string[] | undefined;
   readonly development?: boolean | undefined;
 }
 

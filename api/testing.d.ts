@@ -16,6 +16,8 @@ import { text } from './client.js';
 
 export { aclsFor };
 
+export declare function checkService(options: ServiceCheckOptions): Promise<ServiceReport>;
+
 export declare function createTestCluster(options?: TestClusterOptions): Promise<TestCluster>;
 
 export type Cut = 'broken' | 'silent';
@@ -31,7 +33,13 @@ export type End = Endpoint;
 
 export type Endpoint = number | 'clients';
 
+export declare function formatServiceReport(report: ServiceReport, repeat?: (scenario: string) => string): string;
+
 export declare function freePorts(count: number): Promise<readonly number[]>;
+
+export interface HoldOptions {
+  readonly clientId?: string;
+}
 
 export type ImitatedService = 'event-hubs' | 'msk-iam' | 'kafka-2.8';
 
@@ -59,10 +67,81 @@ export interface ReadOptions<K, V> extends WaitOptions {
   readonly value?: Format<V>;
 }
 
+export interface RequestHold {
+  arrived(options?: WaitOptions): Promise<void>;
+  release(): void;
+}
+
 export interface SecurityOptions {
   readonly users?: Readonly<Record<string, string>>;
   readonly acls?: readonly NewAcl[];
   readonly secured?: boolean;
+}
+
+export interface ServiceCheckOptions {
+  readonly command: string | readonly string[];
+  readonly inputs: Readonly<Record<string, readonly TestRecord[]>>;
+  readonly outputs?: readonly string[];
+  readonly guarantee?: ServiceReport['guarantee'];
+  readonly effects?: string | ((runDirectory: string) => readonly unknown[] | Promise<readonly unknown[]>);
+  readonly reset?: string | ((runDirectory: string) => unknown);
+  readonly ignore?: readonly string[];
+  readonly scenarios?: readonly string[];
+  readonly apply?: string;
+  readonly topics?: Readonly<Record<string, TestTopic>>;
+  readonly partitions?: number;
+  readonly registry?: boolean;
+  readonly port?: number;
+  readonly cwd?: string;
+  readonly env?: Readonly<Record<string, string>>;
+  readonly timeoutMs?: number;
+  readonly settleMs?: number;
+  readonly signal?: AbortSignal;
+  readonly onProgress?: (run: string, result: ServiceRunResult | null) => void;
+}
+
+export interface ServiceDifference {
+  readonly kind: 'lost' | 'doubled' | 'unexpected' | 'reordered';
+  readonly topic: string | null;
+  readonly record: string;
+  readonly expected: number;
+  readonly actual: number;
+}
+
+export interface ServiceEvent {
+  readonly atMs: number;
+  readonly instance: number | null;
+  readonly kind: 'input' | 'read' | 'output' | 'commit' | 'transaction-end' | 'group' | 'process' | 'fault';
+  readonly text: string;
+  readonly problem: string | null;
+}
+
+export interface ServiceFinding {
+  readonly summary: string;
+  readonly differences: readonly ServiceDifference[];
+  readonly events: readonly ServiceEvent[];
+  readonly cause: string;
+  readonly fix: string;
+}
+
+export interface ServiceReport {
+  readonly verdict: 'passed' | 'failed' | 'unstable' | 'inconclusive';
+  readonly summary: string;
+  readonly guarantee: 'at-least-once' | 'exactly-once';
+  readonly runs: readonly ServiceRunResult[];
+  readonly suggestedIgnore: readonly string[];
+  readonly notes: readonly string[];
+}
+
+export interface ServiceRunResult {
+  readonly name: string;
+  readonly description: string;
+  readonly outcome: 'passed' | 'failed' | 'not exercised';
+  readonly reason: string | null;
+  readonly finding: ServiceFinding | null;
+  readonly durationMs: number;
+  readonly events: readonly ServiceEvent[];
+  readonly log: string;
 }
 
 export interface StableOptions extends WaitOptions {
@@ -104,6 +183,7 @@ export interface TestCluster extends AsyncDisposable {
   cut(one: Endpoint, other: Endpoint, how?: Cut): void;
   heal(one?: Endpoint, other?: Endpoint): Promise<void>;
   slow(id: number, delay: number | Delays): void;
+  hold(api: string, options?: HoldOptions): RequestHold;
   failDisk(id: number, path: string): void;
   repairDisk(id: number, path: string): void;
   breakFolder(id: number, path: string): void;
