@@ -29,6 +29,16 @@ function hold(cluster: FakeCluster, api: typeof OffsetFetchApi | typeof OffsetCo
   return () => resolve('pass')
 }
 
+/** Skips time in small steps. One large step could time out a heartbeat, and so repeat the requests behind it. */
+async function skipUntil(cluster: FakeCluster, group: ScriptedGroup, isDone: () => boolean): Promise<void> {
+  while (!isDone()) {
+    cluster.time.skip(2_000)
+    let hasHeartbeats = false
+    void group.heartbeats(2).then(() => (hasHeartbeats = true))
+    await expect.poll(() => hasHeartbeats || isDone(), { interval: 2 }).toBe(true)
+  }
+}
+
 /** The producer belongs to another client, which has a logger. The scripted group does not learn of its offset. */
 function commitInTransaction(cluster: FakeCluster): Promise<void> {
   const success = { throttleTimeMs: 0, errorCode: ErrorCode.NONE }
@@ -69,8 +79,7 @@ describe('the renewal of offsets', () => {
     await using cluster = await FakeCluster.with(topic, 2)
     const release = hold(cluster, OffsetFetchApi, 2)
     const { group, consumer } = await join(cluster)
-    cluster.time.skip(INTERVAL_MS)
-    await expect.poll(() => cluster.count(OffsetFetchApi)).toBe(2)
+    await skipUntil(cluster, group, () => cluster.count(OffsetFetchApi) >= 2)
     const committing = kind === 'a commit' ? consumer.commit() : await commitInTransaction(cluster)
     release()
     await committing
@@ -108,9 +117,8 @@ describe('the renewal of offsets', () => {
   it('completes before a transaction commits the same partition', async () => {
     await using cluster = await FakeCluster.with(topic, 2)
     const release = hold(cluster, OffsetCommitApi, 1)
-    await join(cluster)
-    cluster.time.skip(INTERVAL_MS)
-    await expect.poll(() => cluster.count(OffsetCommitApi)).toBe(1)
+    const { group } = await join(cluster)
+    await skipUntil(cluster, group, () => cluster.count(OffsetCommitApi) >= 1)
     const committing = commitInTransaction(cluster)
     // Meanwhile, other clients complete more round trips than the transaction needs.
     for (let round = 0; round < 5; round++) await cluster.client().admin.listTopics()
