@@ -182,6 +182,7 @@ describe('millrace dev --connect', () => {
     const dev = startProcess(
       'dev',
       '--json',
+      '--verbose',
       '--port',
       String(port),
       '--connect',

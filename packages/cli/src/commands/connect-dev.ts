@@ -1,7 +1,7 @@
 import { formatAddress } from '@millrace/base'
 import { readWorkerConfig, startWorker, type Worker } from '@millrace/connect'
-import { processLogger } from '@millrace/runtime'
 import { type DevCluster, LOOPBACK, ownHost } from '../dev/cluster.ts'
+import { devLogger, type DevLogOptions } from '../dev/logger.ts'
 import { type Connector, createConnectors } from './connector.ts'
 
 const GROUP = 'millrace-dev-connect'
@@ -14,16 +14,15 @@ export interface DevWorker {
   readonly connectors: readonly Connector[]
 }
 
-interface DevWorkerOptions extends DevWorker {
+interface DevWorkerOptions extends DevWorker, DevLogOptions {
   readonly bootstrap: readonly string[]
   readonly host: string | undefined
-  readonly verbose: boolean
 }
 
 /** A development cluster with a connector worker, which stops before the cluster. */
 export function withWorker(
   cluster: DevCluster,
-  { bootstrap, host = LOOPBACK, port, connectors, verbose }: DevWorkerOptions,
+  { bootstrap, host = LOOPBACK, port, connectors, ...logging }: DevWorkerOptions,
 ): DevCluster {
   let worker: Worker | null = null
   return {
@@ -43,7 +42,7 @@ export function withWorker(
         },
         { bootstrap },
       )
-      const log = processLogger({ pretty: true, level: verbose ? 'info' : 'warn' })
+      const log = devLogger(logging)
       worker = await startWorker({ config, log })
       await createConnectors(worker.url, connectors)
       return worker.url

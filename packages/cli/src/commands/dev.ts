@@ -130,7 +130,7 @@ async function start(options: DevOptions, { nodes, local }: DevNodes, worker: De
     options.nodes === 1
       ? await (await import('../dev/in-process.ts')).startInProcess(options, ports[0] as NodePorts, supervisor)
       : await (await import('../dev/processes.ts')).startProcesses(options, ports)
-  const common = { bootstrap: local, host: options.host, verbose: options.verbose === true }
+  const common = { bootstrap: local, host: options.host, verbose: options.verbose, json: options.json }
   const port = options.consolePort ?? (options.port === 0 ? 0 : undefined)
   const cluster = options.console === false ? running : withConsole(running, { ...common, port, supervisor })
   if (worker === null) return cluster

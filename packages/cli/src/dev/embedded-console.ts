@@ -1,13 +1,13 @@
 import type { MillraceError } from '@millrace/base'
 import { basicWorld } from '@millrace/runtime/basic-world'
-import { processLogger } from '@millrace/runtime/logger'
 import type { ServiceDefinition, ServiceSupervisor } from '@millrace/server/services'
 import { report } from '../failure.ts'
 import { printError } from '../output.ts'
 import type { DevConsoleSettings } from '../services/dev-console.ts'
 import { type SharedMemory, superviseServices } from '../services/launch.ts'
-import { type DevCluster, type DevOptions, LOOPBACK, ownUrl } from './cluster.ts'
+import { type DevCluster, LOOPBACK, ownUrl } from './cluster.ts'
 import { consolePort } from './free-ports.ts'
+import { devLogger, type DevLogOptions } from './logger.ts'
 
 interface EmbeddedConsoleOptions {
   readonly bootstrap: readonly string[]
@@ -22,8 +22,8 @@ interface EmbeddedConsoleOptions {
 const START_AFTER_MS = 3_000
 
 /** The supervisor of the console, and of the schema registry of a node in this process. */
-export function devSupervisor(memory: SharedMemory, { verbose }: Pick<DevOptions, 'verbose'> = {}): ServiceSupervisor {
-  return superviseServices(processLogger({ pretty: true, level: verbose === true ? 'info' : 'warn' }), memory)
+export function devSupervisor(memory: SharedMemory, options: DevLogOptions = {}): ServiceSupervisor {
+  return superviseServices(devLogger(options), memory)
 }
 
 /**

@@ -1,16 +1,10 @@
 import { type Logger, MillraceError, type World } from '@millrace/base'
-import {
-  CryptoRandom,
-  lockDirectory,
-  memoryWorld,
-  processLogger,
-  productionWorld,
-  SystemClock,
-} from '@millrace/runtime'
+import { CryptoRandom, lockDirectory, memoryWorld, productionWorld, SystemClock } from '@millrace/runtime'
 import { NodeLog, readNodeConfig, startNode } from '@millrace/server'
 import type { ServiceSupervisor } from '@millrace/server/services'
 import { join, resolve } from 'node:path'
 import { type DevCluster, type DevOptions, type NodePorts, properties } from './cluster.ts'
+import { devLogger } from './logger.ts'
 import { withNeighbours } from './neighbours.ts'
 
 /** Runs one node in this process, with its data in memory or in the directory of --data. */
@@ -25,7 +19,7 @@ export async function startInProcess(
     'localhost',
   )
   if (config === null) throw new MillraceError('CONFIG_INVALID', problems.map(({ message }) => message).join('\n'))
-  const output = processLogger({ pretty: true, level: 'debug' })
+  const output = devLogger(options, 'debug')
   const log = new NodeLog({ output, clock: new SystemClock(), config }, options.verbose === true ? 'info' : 'warn')
   const world = dir === null ? inMemory(log.logger('root')) : productionWorld({ log: log.logger('root') })
   const { client: port, spare } = ports
