@@ -21,6 +21,9 @@ export const HANDSHAKE_LIMITS: HandshakeLimits = {
   slowHandshakeMs: 2000,
 }
 
+/** A request needs several turns of the event loop. A turn without work takes only microseconds. */
+const TURNS_BETWEEN_HANDSHAKES = 3
+
 interface HandshakeDeps {
   /** For messages. */
   readonly listener: string
@@ -72,17 +75,18 @@ export class Handshakes {
     socket.once('readable', () => {
       clearTimeout(timeout)
       if (socket.readableLength === 0) socket.destroy()
-      else if (this.queue.push(socket) === 1) setImmediate(this.admit)
+      else if (this.queue.push(socket) === 1) setImmediate(this.admit, 0)
     })
   }
 
   /**
-   * Begins one handshake in each turn of the event loop, so that requests are served between them. Signing the response
-   * to a client's first message blocks the thread for a millisecond or two.
+   * Begins the next handshake after some turns of the event loop, in which requests are served. Signing the response to
+   * a client's first message blocks the thread for a millisecond or two.
    */
-  private readonly admit = (): void => {
+  private readonly admit = (turnsToWait: number): void => {
+    if (turnsToWait > 0) return void setImmediate(this.admit, turnsToWait - 1)
     const socket = this.queue.shift() as Socket
-    if (this.queue.length > 0) setImmediate(this.admit)
+    if (this.queue.length > 0) setImmediate(this.admit, TURNS_BETWEEN_HANDSHAKES)
     if (!socket.destroyed) this.server.emit('connection', socket)
   }
 

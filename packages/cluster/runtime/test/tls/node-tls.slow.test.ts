@@ -230,7 +230,7 @@ describe('a listener with TLS', () => {
     for (const client of clients) client.on('error', () => {})
     let turns = 0
     for (; accepted.length < clients.length; turns++) await new Promise((resolve) => setImmediate(resolve))
-    expect(turns).toBeGreaterThanOrEqual(clients.length)
+    expect(turns).toBeGreaterThanOrEqual(3 * clients.length)
   })
 
   test('begins no handshake on a connection that the node refuses', async () => {
