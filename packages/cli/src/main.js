@@ -17,7 +17,7 @@ const { heapFlags, preloadedBuiltins } = await import('./heap-flags.ts')
 for (const name of preloadedBuiltins(process.argv[2])) process.getBuiltinModule(name)
 for (const flag of heapFlags(process.argv[2])) setFlagsFromString(flag)
 if (['server', '--service-process'].includes(process.argv[2] ?? ''))
-  (await import('./helper-threads.ts')).deprioritizeHelperThreads()
+  (await import('./thread-priorities.ts')).setThreadPriorities(process.argv[2] === 'server' ? 'node' : 'services')
 
 // The build replaces this name with a string, so only a command line that runs from its sources looks for its commit.
 if (typeof MILLRACE_COMMIT === 'undefined')
