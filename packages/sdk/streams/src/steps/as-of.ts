@@ -44,7 +44,8 @@ export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): 
       const items = before?.items ?? []
       const at = items.findLastIndex((item) => item.time < time) + 1
       const next = items.toSpliced(at, items[at]?.time === time ? 1 : 0, { time, value, mark: 0 })
-      const horizon = context.safeWatermark() - keepMs
+      // The rows that still wait for their timers need their versions.
+      const horizon = Math.min(context.safeWatermark(), context.nextTimer()) - keepMs
       const first = next.findLastIndex((item) => item.time <= horizon)
       versions.set(key, { items: next.slice(Math.max(0, first)), last: 0 }, Math.max(timestamp, time))
       // A deleted key without other versions can be removed once no lookup can need an earlier version.

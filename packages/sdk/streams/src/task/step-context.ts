@@ -42,6 +42,11 @@ export interface StepContext {
   watermark(): number
   /** The watermark up to which state can be deleted. With `atLeastOnce` it is that of the last commit, because later records may be processed again. */
   safeWatermark(): number
+  /**
+   * No event-time timer of the step is left before this time. It can be behind the watermark when a row arrives,
+   * because the results of asynchronous steps do not wait for timers.
+   */
+  nextTimer(): number
   /** Whether an event time counts as progress of time. The verdict is the one that the watermarks get. */
   isPlausible(time: number): boolean
   /** The record that is being processed, for a row that has to wait. Null while timers fire. */

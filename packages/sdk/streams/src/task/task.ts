@@ -277,6 +277,7 @@ export class Task {
       timers: (store, onTimer, clock) => timers.create(store, onTimer, clock),
       watermark: () => watermark.closed,
       safeWatermark: () => timers.safeWatermark,
+      nextTimer: () => timers.next('event'),
       isPlausible: (time) => isPlausible(time, this.clock.realTime),
       wallClock: () => this.wallClock,
       gracePeriods: gracePeriods ?? [node.lateMs ?? 0],
@@ -330,14 +331,17 @@ export class Task {
     return row === null || isIdle || source.watermark.time > time
   }
 
-  /** Advances the steps in topological order, so that a window closes only after the windows that feed it. */
+  /** Advances the steps in topological order. If the timers of one pause, those of the later ones wait for them. */
   private moveTime(): void {
     if (this.fanOut.isPaused) return
     let timed = 0
+    let hasPaused = false
     for (const watermark of this.watermarks.values()) {
       const timers = this.timers[timed]?.watermark === watermark ? this.timers[timed++] : undefined
       watermark.advance(this.clock)
-      watermark.publish(timers?.fireDue() ?? Infinity)
+      const next: number = (hasPaused ? timers?.next('event') : timers?.fireDue()) ?? Infinity
+      hasPaused ||= next <= watermark.due
+      watermark.publish(next)
     }
   }
 

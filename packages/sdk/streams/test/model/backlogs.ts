@@ -104,6 +104,31 @@ const PROGRAMS = {
       expected: ({ left, right }) => validPairs({ left: left.map(atWindowEnd), right }),
     }
   },
+  'asOf after calls': (random) => {
+    const options = { concurrency: random.int(1, 4) }
+    const called = (ids: Ids): Ids => ids.mapAsync(async (id) => id, options)
+    return {
+      build: (read) => read('left').asOf('joined', called(read('right')), { kind: 'left', keep: '2m' }, pair),
+      expected: validPairs,
+    }
+  },
+  'lookup of a window that closes at the same time': (random) => {
+    const sizeMs = random.pick([10, 60]) * MINUTE
+    const windows = (ids: Ids, name: string) =>
+      ids.window({ tumbling: sizeMs }).aggregate(name, { all: collect<number>() }, { emit: 'onClose' })
+    const isOdd = (id: number): boolean => id % 2 === 1
+    return {
+      build: (read) => {
+        const ids = read('left')
+        const totals = windows(ids, 'totals').toTable('last')
+        return windows(ids.filter(isOdd), 'parts')
+          .join('joined', totals, { kind: 'left' }, ({ all }, total) => all.map((id) => pair(id, total?.start)))
+          .flatMap((pairs) => pairs)
+      },
+      expected: ({ left }) =>
+        left.flatMap(({ value, at }) => (isOdd(Number(value)) ? pair(value, at - (at % sizeMs)) : [])),
+    }
+  },
   'deduplication with timers': (random, ttl) => {
     const [waitMs, keyed] = [random.int(0, 30) * MINUTE + 15_000, maybeRepartitioned(random)]
     return {

@@ -39,12 +39,13 @@ export interface Case {
   readonly backlogMs?: number
 }
 
-export function caseOf(seed: number, { fails = false } = {}): Case {
+export function caseOf(seed: number, { fails = false, hasCalls = false } = {}): Case {
+  const calls = hasCalls ? new Random(seed + 1_000_000) : undefined
   const failures = new Failures(fails ? new Random(-seed) : null)
   const random = new Random(seed)
   const lateMs = random.pick([0, 20_000])
   const program = programOf(
-    new Flows(streams('model'), random, { lateMs, failures, steps: random.pick([0, 1, 1, 2, 2, 3, 4]) }),
+    new Flows(streams('model'), random, { lateMs, failures, calls, steps: random.pick([0, 1, 1, 2, 2, 3, 4]) }),
   )
   const arrivals = arrivalsOf(random, lateMs)
   return { program, failures, arrivals, disturbances: disturbancesOf(random, arrivals.at(-1)?.at ?? START) }

@@ -27,6 +27,8 @@ export interface Shape {
   readonly variesTime?: boolean
   /** Whether this is a version with further stateless steps and another `keep`. */
   readonly isRevised?: boolean
+  /** It draws the steps that are followed by `mapAsync`. Default: none is. */
+  readonly calls?: Random | undefined
 }
 
 export const aggregates = { n: count<Value>(), s: sum((value: Value) => value.x), m: max((value: Value) => value.x) }
@@ -96,6 +98,14 @@ export class Flows {
   }
 
   flow(): Flow {
+    const flow = this.synchronousFlow()
+    const { calls } = this.shape
+    if (calls === undefined || calls.chance(0.4)) return flow
+    const stream = flow.stream.mapAsync(async (value) => value, { concurrency: calls.int(1, 3) })
+    return { ...flow, stream, text: `${flow.text}.mapAsync` }
+  }
+
+  private synchronousFlow(): Flow {
     if (this.steps <= 0) return this.source()
     this.steps--
     const before = this.flow()

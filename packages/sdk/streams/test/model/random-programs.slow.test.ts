@@ -19,6 +19,13 @@ it(`the results of random programs do not depend on when they run (MILLRACE_SEED
   }
 })
 
+it(`asynchronous calls between the steps affect no result (MILLRACE_SEED=${FIRST})`, async () => {
+  for (const seed of SEEDS) {
+    const one = caseOf(seed, { hasCalls: true })
+    expect({ seed, program: one.program.text, faults: await faultsOf(one, seed) }).toMatchObject({ faults: [] })
+  }
+})
+
 it(`record timestamps, backfills and compatible changes affect no result (MILLRACE_SEED=${FIRST})`, async () => {
   for (const seed of [16, 22, 124, ...SEEDS]) {
     const one = timeCase(seed)
@@ -40,6 +47,8 @@ it.each([
   ['asOf with a TTL', [2]],
   ['join of tables with a TTL', [11, 51, 194]],
   ['asOf after a window', [3, 29]],
+  ['asOf after calls', [1, 21]],
+  ['lookup of a window that closes at the same time', [3, 15]],
   ['deduplication with timers', [3]],
   ['merges that a new version renumbers', [9]],
 ] as const)('a backlog changes no result: %s', async (program, seeds) => {

@@ -29,6 +29,7 @@ do {
   const cases = {
     '': caseOf(seed),
     ', with failures': caseOf(seed, { fails: true }),
+    ', with calls': caseOf(seed, { hasCalls: true }),
     ', with new versions': timeCase(seed),
   }
   for (const [kind, one] of Object.entries(cases)) {
