@@ -64,6 +64,7 @@ export const CACHE_BYTES = 2 << 20
 /** The approximate maximum size of a transaction. */
 const RECORDS_IN_COMMIT = 20_000
 const BYTES_IN_COMMIT = 16 << 20
+const MAX_CHANGES = { count: RECORDS_IN_COMMIT, bytes: 32 << 20 }
 /** How often a task without records checks whether the watermark has advanced: more often if other tasks wait for it. */
 const POLL_INTERVAL_MS = 1_000
 const REPARTITION_POLL_MS = 200
@@ -104,13 +105,7 @@ export class TaskLoop implements Disposable {
     this.committedAt = deps.world.now()
     const written = (this.written = deps.written ?? new WrittenTopics(deps, [], settings.log))
     this.markers = new MarkerWriter(deps.world, deps.counts, written)
-    this.failures = new Failures({
-      world: deps.world,
-      subTopology,
-      settings,
-      written,
-      send: (record) => this.send(record),
-    })
+    this.failures = new Failures({ ...deps, written, send: (record) => this.send(record) })
     this.commitRecords = new CommitRecords(deps, written)
     this.prepare = preparation(subTopology.sources)
     this.pollMs = subTopology.sinks.some(({ role }) => role === 'repartition') ? REPARTITION_POLL_MS : POLL_INTERVAL_MS
@@ -241,6 +236,7 @@ export class TaskLoop implements Disposable {
   /** Yields to the event loop. A task that has nothing to do sleeps until it has, but for `ms` at most. */
   private pause({ isBusy, ms }: { readonly isBusy: boolean; readonly ms: number }): Promise<void> {
     const { hasDue, jobs, pending } = this.task
+    if (pending.hasResults) return nextTurn(this.deps.world)
     const hasWork = jobs.isRunnable || (hasDue ? !jobs.isReading : isBusy)
     return hasWork && !pending.isFull && !this.isSettling ? nextTurn(this.deps.world) : this.inputs.wait(ms)
   }
@@ -254,7 +250,9 @@ export class TaskLoop implements Disposable {
   }
 
   private get isLarge(): boolean {
-    return Math.max(this.records.length, this.task.changeCount) >= RECORDS_IN_COMMIT || this.bytes >= BYTES_IN_COMMIT
+    return (
+      this.records.length >= RECORDS_IN_COMMIT || this.bytes >= BYTES_IN_COMMIT || this.task.changesReach(MAX_CHANGES)
+    )
   }
 
   /** With nothing to write, commits are rare: they only check whether the watermark has advanced. */
@@ -382,6 +380,7 @@ export class TaskLoop implements Disposable {
       now: () => this.inputs.now,
       answered: () => this.inputs.changed(),
       mustPause: () => !this.turn.step() || this.task.pending.isFull,
+      isTurnOver: () => !this.turn.step(),
       holdsTimers: () => this.isSettling || this.task.pending.isFull,
       warn: (message) => this.deps.settings.log.warn({ task: this.task.id }, message),
       failed: (error) => {

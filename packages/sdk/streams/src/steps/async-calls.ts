@@ -101,8 +101,11 @@ export class AsyncOperator {
     const ms = Math.max(1, this.pending.now() - startedAt)
     this.typicalMs = (this.typicalMs ?? ms) ** (1 - SMOOTHING) * ms ** SMOOTHING
     batch.finish = () => {
-      for (const [index, row] of batch.rows.entries()) this.pending.resume(row, outcomes[index] as () => void)
-      for (const done of batch.done) done()
+      for (const [index, row] of batch.rows.entries())
+        this.pending.deliver(() => {
+          this.pending.resume(row, outcomes[index] as () => void)
+          if (index === batch.rows.length - 1) for (const done of batch.done) done()
+        })
     }
     if (!this.calls.isOrdered) this.finish(batch)
     else for (let first = this.batches[0]; first?.finish; first = this.batches[0]) this.finish(first)

@@ -97,3 +97,8 @@ export class Jobs {
     this.reads.set(job, wait())
   }
 }
+
+export function* followedBy(job: Job, done: () => void): Job {
+  yield* job
+  done()
+}

@@ -1,3 +1,5 @@
+import type { TaskHost } from './task-options.ts'
+
 /** With this many rows in asynchronous steps, the task applies backpressure. */
 const MAX_ROWS = 1_000
 
@@ -7,6 +9,9 @@ const MAX_WAIT_MS = 3_600_000
 /** The rows of one task that are in asynchronous steps. */
 export class Pending {
   count = 0
+  private readonly host: Pick<TaskHost, 'isTurnOver' | 'answered'>
+  /** These functions emit the results that wait for a turn, the oldest first. */
+  private readonly results: (() => void)[] = []
   /** At most one for each running call and each partial batch. */
   private readonly timeouts = new Set<{ readonly time: number; readonly run: () => void }>()
   private readonly waiting: { readonly resolve: () => void; readonly reject: (error: unknown) => void }[] = []
@@ -18,14 +23,23 @@ export class Pending {
   private waitedMs = 0
   private failure: { readonly error: unknown } | null = null
 
-  /** When `advance` has something to do, or Infinity. */
+  constructor(host: Pending['host']) {
+    this.host = host
+  }
+
+  /** Whether results wait for the next call of `advance`. */
+  get hasResults(): boolean {
+    return this.results.length > 0
+  }
+
+  /** When the next timeout is due, or Infinity. */
   get next(): number {
     return [...this.timeouts].reduce((next, { time }) => Math.min(next, time), Infinity)
   }
 
   /** While it is full, the task should get no records, and its timers should wait. */
   get isFull(): boolean {
-    return this.count > 0 && (this.count >= MAX_ROWS || this.limits.some((isFull) => isFull()))
+    return this.count > 0 && (this.count >= MAX_ROWS || this.hasResults || this.limits.some((isFull) => isFull()))
   }
 
   /** When the oldest call began for which other slots are idle, or Infinity. */
@@ -48,6 +62,12 @@ export class Pending {
 
   begin(): void {
     this.count++
+  }
+
+  deliver(emit: () => void): void {
+    if (!this.hasResults && this.host.isTurnOver?.() !== true) return emit()
+    this.results.push(emit)
+    this.host.answered?.()
   }
 
   end(): void {
@@ -106,5 +126,9 @@ export class Pending {
 
   advance(now: number): void {
     for (const timeout of this.timeouts) if (timeout.time <= now && this.timeouts.delete(timeout)) timeout.run()
+    while (this.hasResults) {
+      this.results.shift()?.()
+      if (this.host.isTurnOver?.() === true) return
+    }
   }
 }

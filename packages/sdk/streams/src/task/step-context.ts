@@ -87,6 +87,8 @@ export interface PendingWork {
   begin(row: Row): () => void
   /** Runs `resume`, which emits results, as part of the task. An error is attributed to the step and to this row, which was passed to `begin`. */
   resume(row: Row, resume: () => void): void
+  /** Calls `emit` after those of earlier results: at once, or in a later turn if this one is over. */
+  deliver(emit: () => void): void
   /** Calls `run` once after this many milliseconds of wall-clock time. Returns the function that cancels it. */
   after(ms: number, run: () => void): () => void
   /** For a call without a timeout: calls `giveUp` when commits have waited too long for it. Returns the function to call when it has completed. */

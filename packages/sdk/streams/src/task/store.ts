@@ -85,6 +85,8 @@ export function inOrder(changes: readonly StoreChange[]): StoreChange[][] {
 
 /** The approximate memory of a cached entry, without its key and value. */
 const ENTRY_BYTES = 200
+/** One in this many changed entries is encoded early to learn its size. A prime avoids following a pattern of keys. */
+const SAMPLE_INTERVAL = 61
 
 interface Entry<K, V> extends StoreEntry<V> {
   readonly key: K
@@ -143,6 +145,8 @@ export class TaskStore<K, V> implements Store<K, V> {
   private writing: readonly Entry<K, V>[] = []
   /** The size of the changes with which `recent` began. */
   private carriedBytes = 0
+  /** The estimated size of the first `count` entries of `dirty`. */
+  private estimate = { count: 0, bytes: 0 }
 
   constructor(spec: StoreSpec<K, V>, topic: string, options: StoreOptions) {
     const { read, capacity, freezes = false, limits = () => NO_LIMITS, checks = false } = options
@@ -158,6 +162,20 @@ export class TaskStore<K, V> implements Store<K, V> {
 
   get changeCount(): number {
     return this.dirty.length
+  }
+
+  /**
+   * Returns the approximate size of the changes. Encoding each value as it is set would be slow, so an entry counts with
+   * its stored size, and a sample shows how much the entries have grown.
+   */
+  estimateChangeBytes(): number {
+    const { dirty, estimate } = this
+    while (estimate.count < dirty.length) {
+      const entry = dirty[estimate.count++] as Entry<K, V>
+      if (entry.value !== undefined) estimate.bytes += entry.bytes
+      if (estimate.count % SAMPLE_INTERVAL === 0) estimate.bytes += SAMPLE_INTERVAL * this.measureGrowth(entry)
+    }
+    return estimate.bytes
   }
 
   /** Returns the keys that have a value which the database may lack. */
@@ -213,6 +231,7 @@ export class TaskStore<K, V> implements Store<K, V> {
     }
     this.writing = this.dirty
     this.dirty = []
+    this.estimate = { count: 0, bytes: 0 }
     return this.withPartialMark(changes)
   }
 
@@ -232,13 +251,23 @@ export class TaskStore<K, V> implements Store<K, V> {
   forget(): void {
     this.writing = []
     this.dirty = []
+    this.estimate = { count: 0, bytes: 0 }
     this.recent = new Entries()
     this.older = new Entries()
   }
 
+  private measureGrowth({ key, value, timestamp, bytes }: Entry<K, V>): number {
+    try {
+      return Math.max(0, entryBytes(this.encode(key, value, timestamp)) - bytes)
+    } catch {
+      // The commit reports a value that cannot be stored.
+      return 0
+    }
+  }
+
   private take(entry: Entry<K, V>): StoreChange {
     const change = this.encode(entry.key, entry.value, entry.timestamp)
-    const bytes = ENTRY_BYTES + change.key.length + (change.value?.length ?? 0)
+    const bytes = entryBytes(change)
     this.recent.bytes += bytes - entry.bytes
     entry.bytes = bytes
     entry.isStored = change.value !== null
@@ -317,6 +346,10 @@ class Entries<K, V> {
     if (entries === undefined) this.groups.set(group, new Map([[id, entry]]))
     else entries.set(id, entry)
   }
+}
+
+function entryBytes({ key, value }: StoreChange): number {
+  return ENTRY_BYTES + key.length + (value?.length ?? 0)
 }
 
 function freeze(value: unknown): void {

@@ -29,10 +29,12 @@ export interface TaskHost {
   limits?(topic: string): TopicLimits
   /** The current time on the clock of `advance`, without its pauses. Timeouts start from it, because the last call of `advance` can be long ago. */
   now?(): number
-  /** A row has left an asynchronous step, or the database has responded to a job. */
+  /** An asynchronous step has a result, or the database has responded to a job. */
   answered?(): void
   /** Whether this call has taken too long. The remaining due timers then wait for the next call of `advance`. */
   mustPause?(): boolean
+  /** As `mustPause`, for the results of asynchronous steps, which backpressure does not hold up. */
+  isTurnOver?(): boolean
   /** Whether timers are paused. */
   holdsTimers?(): boolean
   /** Logs a mistake that a worker tolerates. Without it, as in the test driver, the record fails. */

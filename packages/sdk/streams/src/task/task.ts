@@ -5,7 +5,7 @@ import type { Row } from '../row.ts'
 import { Changes } from './changes.ts'
 import { type Clock, finite, isPlausible, type Marker, type StepWatermark } from './event-time.ts'
 import { FanOut } from './fan-out.ts'
-import { type Job, Jobs } from './jobs.ts'
+import { followedBy, Jobs } from './jobs.ts'
 import { KeyScan } from './key-scan.ts'
 import { keyText, withSortedFields } from './keys.ts'
 import { Pending } from './pending.ts'
@@ -28,7 +28,7 @@ import { forwarder, type Receivers, STEP_SUFFIX, stepWatermarks } from './wiring
  */
 export class Task {
   readonly id: string
-  readonly pending = new Pending()
+  readonly pending: Pending
   readonly jobs: Jobs
   readonly fanOut: FanOut
   private readonly host: TaskHost
@@ -71,6 +71,7 @@ export class Task {
     const { cacheBytes: capacity, mayRepeat = false, freezes = false, checksState: checks = false } = options
     this.id = `${subTopology.id}_${partition}`
     this.host = host
+    this.pending = new Pending(host)
     this.jobs = new Jobs({ mustPause: () => host.mustPause?.() === true, wake: () => host.answered?.() })
     this.errors = new StepErrors((error) => host.failed(error))
     this.fanOut = new FanOut(this.errors, options)
@@ -183,9 +184,11 @@ export class Task {
     return this.jobs.isBlocking
   }
 
-  /** How many entries of the stores have changed since the last commit. */
-  get changeCount(): number {
-    return [...this.stores.values()].reduce((sum, store) => sum + store.changeCount, 0)
+  /** Returns whether the entries that have changed since the last commit reach this count or approximate size. */
+  changesReach(limit: { readonly count: number; readonly bytes: number }): boolean {
+    const stores = [...this.stores.values()]
+    if (stores.reduce((sum, store) => sum + store.changeCount, 0) >= limit.count) return true
+    return stores.reduce((sum, store) => sum + store.estimateChangeBytes(), 0) >= limit.bytes
   }
 
   /** Abandons the task. Asynchronous steps start no more calls, because another task resumes from the last commit. */
@@ -376,6 +379,7 @@ export class Task {
       resume: (row, run) => {
         this.outsideOfCalls(() => errors.within(this.inputs.get(row) ?? null, () => errors.guard(step, run)(row, 0)))
       },
+      deliver: (emit) => this.pending.deliver(emit),
       after: (ms, run) => this.pending.at(now() + ms, run),
       reportStraggler: (since) => this.pending.reportStraggler(since),
       watch: (giveUp) => this.pending.watch(giveUp),
@@ -392,9 +396,4 @@ export class Task {
       this.pending.fail(error)
     }
   }
-}
-
-function* followedBy(job: Job, done: () => void): Job {
-  yield* job
-  done()
 }

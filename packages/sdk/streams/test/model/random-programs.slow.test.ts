@@ -1,6 +1,7 @@
 import { expect, inject, it } from 'vitest'
 import { startCluster } from '../run/workers.ts'
 import { backlogFaults } from './backlogs.ts'
+import { largeValueFaults, resultBurstFaults } from './bursts.ts'
 import { caseOf, faultsOf, timeCase } from './cases.ts'
 import { disorderFaults } from './disorder.ts'
 import { faultsOnCluster } from './on-cluster.ts'
@@ -81,4 +82,14 @@ it(`a foreign-key join pauses in a fan-out, and survives partial commits (MILLRA
 it(`one slow call does not idle the other slots (MILLRACE_SEED=${FIRST})`, async () => {
   for (const seed of SEEDS.slice(0, 3))
     expect({ seed, faults: await stragglerFaults(seed) }).toMatchObject({ faults: [] })
+})
+
+it(`a burst of asynchronous results takes several turns (MILLRACE_SEED=${FIRST})`, async () => {
+  for (const seed of SEEDS.slice(0, 6))
+    expect({ seed, faults: await resultBurstFaults(seed) }).toMatchObject({ faults: [] })
+})
+
+it(`a burst of large stored values is committed early (MILLRACE_SEED=${FIRST})`, async () => {
+  for (const seed of SEEDS.slice(0, 2))
+    expect({ seed, faults: await largeValueFaults(seed) }).toMatchObject({ faults: [] })
 })

@@ -19,6 +19,8 @@ export interface SteppingOptions extends TopicOptions {
   readonly mayRepeat?: boolean
   /** How many records, timers or steps of a job a turn has at most. The default is 40. */
   readonly stepsPerTurn?: number
+  /** By default, a commit is due in each step. */
+  readonly commitInterval?: number
 }
 
 interface SteppedTaskDeps extends Pick<LoopDeps, 'topology' | 'subTopology' | 'partition' | 'counts' | 'gracePeriods'> {
@@ -82,7 +84,7 @@ export class SteppedTask {
 
   private async start(): Promise<Running> {
     const { topology, topics, clock, failed } = this.deps
-    const { idleMs, mayRepeat, limits } = this.options
+    const { idleMs, mayRepeat, limits, commitInterval = 100 } = this.options
     const [world, ending, log] = [new SteppedWorld(clock), new AbortController(), errorLog(failed)]
     const { client, deliver } = topics.connect()
     const guarantee = mayRepeat === true ? 'atLeastOnce' : 'exactlyOnce'
@@ -93,7 +95,7 @@ export class SteppedTask {
       idleMs,
       settings: runSettings(
         world,
-        { bootstrap: ['unused:1'], stateDir: 'unused', onError: 'skip', guarantee, clock, log },
+        { bootstrap: ['unused:1'], stateDir: 'unused', onError: 'skip', guarantee, commitInterval, clock, log },
         topology.name,
       ),
       state: await State.open({ world, log }, 'state'),
