@@ -1,6 +1,6 @@
 import { EventEmitter, once } from 'node:events'
 import { join } from 'node:path'
-import { ErrorCode, isRetriable } from '@millrace/base'
+import { ErrorCode, isRetriable, undeleteCount } from '@millrace/base'
 import { type ConsumedRecord, KafkaError } from '@millrace/client'
 import { preparation } from '../task/source.ts'
 import type { Store } from '../task/store.ts'
@@ -203,8 +203,13 @@ export class GlobalTables {
         if (offset === undefined) return true
         return offset >= (earliest[at] ?? 0) && offset <= end && (offset === end || !isTooOld(completeAt, now))
       })
-      // A table is also rebuilt for another reader schema, whose ID is kept with the topic IDs.
-      const ids = { [topic]: topicId, [`${topic}/schema`]: tableSchemas(topology.globals)[topic] ?? '' }
+      // A table is also rebuilt for another reader schema, and after an undelete, which reuses the offsets of lost
+      // records. Both are kept with the topic IDs.
+      const ids = {
+        [topic]: topicId,
+        [`${topic}/schema`]: tableSchemas(topology.globals)[topic] ?? '',
+        [`${topic}/undeletes`]: String(undeleteCount(described) || ''),
+      }
       const isSame =
         Object.entries(ids).every(([name, id]) => (topicIds[name] ?? '') === id) &&
         !predatesRestore(state.position, restores)

@@ -1,5 +1,5 @@
 import { MillraceError } from '@millrace/base'
-import type { Client, TopicMetadata } from '@millrace/client'
+import type { Client, SentRecord, TopicMetadata } from '@millrace/client'
 import { changelogTopic, type SubTopology, type Topology } from '../graph/topology.ts'
 
 /** A partition that a task reads or restores from, as it is now. */
@@ -65,6 +65,23 @@ export function checkNoTransaction({ topology, subTopology }: TaskScope, logs: L
         },
       )
   }
+}
+
+/**
+ * Throws if records went to another topic than the one with which the task has started. A producer follows the name
+ * of a topic, so the task would otherwise run on with a changelog that lacks its state.
+ */
+export function checkSameTopics(
+  client: Client,
+  ids: Readonly<Record<string, string>>,
+  sent: readonly SentRecord[],
+): void {
+  for (const [topic, id] of Object.entries(ids))
+    if ((client.cachedMetadata(topic)?.topicId ?? id) !== id && sent.some((record) => record.topic === topic))
+      throw new MillraceError('REQUEST_REFUSED', `The topic ${topic} was deleted and recreated while the task ran.`, {
+        retriable: true,
+        fix: 'The task restarts from its last commit, and checks whether it can continue.',
+      })
 }
 
 export function leaderless(topic: string, partition: number): MillraceError {

@@ -35,8 +35,11 @@ export interface CommitMetadata {
 /** The stored form, in which `startOffsets` is named `lives`. */
 type StoredMetadata = Omit<CommitMetadata, 'startOffsets'> & { readonly lives?: ChangelogStartOffsets | undefined }
 
-/** A hash of the names of some steps, and one of the ids of their changelogs. */
-export type ChangelogHashes = readonly [steps: string, ids: string]
+/**
+ * A hash of the names of some steps, and one of the IDs of their first changelogs. If there are further changelogs,
+ * such as those of timers, hashes of their names and IDs follow. Earlier releases neither write nor read these.
+ */
+export type ChangelogHashes = readonly [steps: string, ids: string, further?: string, furtherIds?: string]
 
 /** The watermarks of the sources that read a topic. */
 type SourceTimes = readonly (readonly [source: string, times: ChannelTimes])[]

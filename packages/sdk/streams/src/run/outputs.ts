@@ -16,6 +16,8 @@ export interface Commit {
   readonly changes: readonly (readonly CommitRecord[])[]
   /** Where the task resumes after a restart. */
   readonly offsets: readonly NewOffset[]
+  /** It is called with acknowledged records before the commit continues, and throws to prevent that. */
+  readonly check?: (sent: readonly SentRecord[]) => void
 }
 
 /** Writes the results of a task, its changelog and its progress. */
@@ -93,12 +95,14 @@ export class ExactlyOnce implements Outputs {
     return this.producer.transaction(() => undefined)
   }
 
-  async commit({ records, changes, offsets }: Commit): Promise<readonly SentRecord[]> {
+  async commit({ records, changes, offsets, check }: Commit): Promise<readonly SentRecord[]> {
     const all = [...records, ...changes.flat()]
     try {
-      return await this.producer.transaction((transaction) => {
+      return await this.producer.transaction(async (transaction) => {
         transaction.commitOffsets({ group: this.group, offsets })
-        return transaction.sendAll(all)
+        const sent = await transaction.sendAll(all)
+        check?.(sent)
+        return sent
       })
     } catch (error) {
       throw explainError(error, all)
@@ -155,11 +159,12 @@ export class AtLeastOnce implements Outputs {
    * 1. A window closes. The change that marks it as closed reaches the changelog, and the worker crashes before the result is written.
    * 2. The next owner restores that mark and processes the records again. They are late now, so the result is never emitted.
    */
-  async commit({ records, changes, offsets }: Commit): Promise<readonly SentRecord[]> {
+  async commit({ records, changes, offsets, check }: Commit): Promise<readonly SentRecord[]> {
     let sent: readonly SentRecord[] = []
     for (const group of [records, ...changes])
       try {
         if (group.length > 0) sent = sent.concat(await this.producer.sendAll(group))
+        check?.(sent)
       } catch (error) {
         throw explainError(error, group)
       }

@@ -7,7 +7,7 @@ import { changelogTopic } from '../graph/topology.ts'
 import { inputTopics, type Logs, readLogs, type TaskScope } from './logs.ts'
 import { readCommitMetadata, wasSetManually } from './offset-metadata.ts'
 import { type ProcessedOffset, readProcessed } from './processed-offsets.ts'
-import { firstChangelog, ownTopics, type ResumeFacts } from './resume.ts'
+import { ownTopics, reachedChangelogs, type ResumeFacts } from './resume.ts'
 
 type Known = TaskScope & Pick<ResumeFacts, 'since' | 'onOutOfRange' | 'committed' | 'position'>
 
@@ -16,7 +16,7 @@ export async function readResumeFacts(client: Client, task: Known): Promise<Resu
   const lineage = new Lineage(describe(task.topology))
   const logs = await readLogs(client, task)
   const inputs = inputTopics(task.subTopology).filter((topic) => logs.has(topic))
-  const fed = lineage.fedBy(inputs).map((step) => firstChangelog(task, step))
+  const fed = reachedChangelogs({ ...task, lineage }, inputs)
   const others = [...new Set([...ownTopics(task), ...fed])].filter((topic) => !logs.has(topic))
   const ids = new Map(Array.from(logs, ([topic, { topicId }]) => [topic, topicId]))
   if (others.length > 0) for (const one of await client.admin.describeTopics(others)) ids.set(one.name, one.topicId)

@@ -14,7 +14,7 @@ import type { NodeDescription } from '../graph/describe.ts'
 import { formatList } from '../graph/difference.ts'
 import type { History } from '../graph/history.ts'
 import { type Lineage, topicsReadBy } from '../graph/lineage.ts'
-import { changelogTopic } from '../graph/topology.ts'
+import { changelogTopic, storesOf } from '../graph/topology.ts'
 import { type StoreStartOffsets, resolveStartOffsets } from './changelog-start-offsets.ts'
 import { inputTopics, type Log, type Logs, type TaskScope } from './logs.ts'
 import {
@@ -92,7 +92,7 @@ export function decideResumption(facts: ResumeFacts): Resumption {
     storeStarts: resolveStartOffsets({ ...facts, ...found }),
     unchecked: starts.filter(({ isUnchecked }) => isUnchecked).map(({ topic }) => topic),
     topicIds: Object.fromEntries(topics.map((topic) => [topic, ids.get(topic) ?? ''])),
-    changelogs: Object.fromEntries(inputs.map(({ topic, steps }) => [topic, changelogHashes(facts, steps)])),
+    changelogs: Object.fromEntries(inputs.map(({ topic }) => [topic, changelogHashes(facts, topic)])),
     states: feedsState ? new Map(inputs.map(({ topic, steps }) => [topic, changelogIds(facts, steps)])) : null,
     // The next migration knows only the IDs of this cluster.
     isCommitMissing: migrated.length > 0 || inputs.some(({ isLost }) => isLost) || (feedsState && isOfEarlierRelease),
@@ -110,8 +110,18 @@ export function ownTopics({ topology, subTopology }: TaskScope): string[] {
   return [...new Set([...changelogs, ...repartitions.map(({ topic }) => topic)])]
 }
 
+/** Returns all changelogs that the records of these topics reach, also through repartition topics. */
+export function reachedChangelogs(
+  { topology, lineage }: Pick<ResumeFacts, 'topology' | 'lineage'>,
+  inputs: readonly string[],
+): string[] {
+  const reached = new Set(lineage.downstream(inputs).map(({ name }) => name))
+  const stores = topology.nodes.filter(({ name }) => reached.has(name)).flatMap(storesOf)
+  return stores.map((store) => changelogTopic(topology.name, store))
+}
+
 /** The ID of this topic identifies the state of a step. */
-export function firstChangelog({ topology }: TaskScope, { stores: [first] }: NodeDescription): string {
+function firstChangelog({ topology }: TaskScope, { stores: [first] }: NodeDescription): string {
   return `${topology.name}-${first}-changelog`
 }
 
@@ -244,13 +254,15 @@ function checkRepartitions({ topology, lineage, committed }: ResumeFacts, topic:
 /** Throws if a commit had the same steps with other changelogs. A worker recreates missing ones, so their state would be empty. */
 function checkChangelogs(facts: ResumeFacts, commit: NewOffset, steps: readonly NodeDescription[]): void {
   const { changelogs: before, version = 0 } = readCommitMetadata(commit)
-  const present = changelogHashes(facts, steps)
-  if (before === undefined || before[0] !== present?.[0] || before[1] === present[1]) return
-  if (before[1] === shortHash(steps.map((step) => formerId(facts, firstChangelog(facts, step))))) return
+  const present = changelogHashes(facts, commit.topic)
+  if (before === undefined || before[0] !== present?.[0]) return
+  const former = changelogHashes(facts, commit.topic, (topic) => formerId(facts, topic))
+  const isKept = (at: number): boolean => before[at] === present[at] || before[at] === former?.[at]
+  if (isKept(1) && (before[2] !== present[2] || isKept(3))) return
   if (steps.every(({ name }) => (facts.since[name] ?? 0) <= version))
     refuse(
       `A changelog of ${steps.map(({ name }) => name).join(' or ')} was deleted, but the group still has offsets of topic ${commit.topic}. The state would lack the records before them.`,
-      `To continue without that state, rename the step and add the old name to dropState. Or delete ${START_OVER}`,
+      `To get it back, stop the workers and see "millrace topic undelete". To continue without that state, rename the step and add the old name to dropState. Or delete ${START_OVER}`,
     )
 }
 
@@ -309,9 +321,17 @@ function changelogIds(facts: ResumeFacts, steps: readonly NodeDescription[]): st
   return steps.map((step) => facts.ids.get(firstChangelog(facts, step)) ?? '')
 }
 
-function changelogHashes(facts: ResumeFacts, steps: readonly NodeDescription[]): ChangelogHashes | undefined {
+function changelogHashes(
+  facts: ResumeFacts,
+  input: string,
+  findId = (topic: string): string => facts.ids.get(topic) ?? '',
+): ChangelogHashes | undefined {
+  const steps = facts.lineage.fedBy([input])
   if (steps.length === 0) return undefined
-  return [shortHash(steps.map(({ name }) => name)), shortHash(changelogIds(facts, steps))]
+  const first = steps.map((step) => firstChangelog(facts, step))
+  const further = reachedChangelogs(facts, [input]).filter((topic) => !first.includes(topic))
+  const hashes = [shortHash(steps.map(({ name }) => name)), shortHash(first.map(findId))] as const
+  return further.length === 0 ? hashes : [...hashes, shortHash(further), shortHash(further.map(findId))]
 }
 
 function shortHash(texts: readonly string[]): string {

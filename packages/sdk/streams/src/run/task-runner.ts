@@ -2,9 +2,9 @@ import { ErrorCode, exponentialBackoff, isRetriable } from '@millrace/base'
 import { BatchError, findAuthorizationError, KafkaError, SendAllError, type WorkGroup } from '@millrace/client'
 import { type SubTopology, taskId } from '../graph/topology.ts'
 import type { InputWatch } from './input-watch.ts'
-import { AtLeastOnce, ExactlyOnce, type Outputs } from './outputs.ts'
+import { AtLeastOnce, type Commit, ExactlyOnce, type Outputs } from './outputs.ts'
 import { startOffsetsById } from './changelog-start-offsets.ts'
-import { checkNoTransaction, type TaskScope } from './logs.ts'
+import { checkNoTransaction, checkSameTopics, type TaskScope } from './logs.ts'
 import { lostTombstones, uncheckedTopics } from './lost-tombstones.ts'
 import { processedRecord } from './processed-offsets.ts'
 import { offsetsToCommit } from './progress.ts'
@@ -167,14 +167,15 @@ export class TaskRunner {
   }
 
   /** Adds the processed offsets to each commit, after its changes. What was computed before a restore of the cluster is not committed after it. */
-  private withProcessedOffsets(outputs: Outputs, { states }: Resumption): Pick<Outputs, 'commit'> {
-    const { world, topology, watch } = this.deps
+  private withProcessedOffsets(outputs: Outputs, { states, topicIds }: Resumption): Pick<Outputs, 'commit'> {
+    const { world, client, topology, watch } = this.deps
+    const check: Commit['check'] = (sent) => checkSameTopics(client, topicIds, sent)
     const commit: Outputs['commit'] = async ({ records, changes, offsets }) => {
       await watch.verify(CHECKED_MS)
       this.dropping.signal.throwIfAborted()
       const copies = states === null ? [] : offsets.map((one) => ({ ...one, states: states.get(one.topic) ?? [] }))
       const last = copies.map((copy) => processedRecord(topology.name, copy, world.wallMs()))
-      return outputs.commit({ records, changes: [...changes, last], offsets })
+      return outputs.commit({ records, changes: [...changes, last], offsets, check })
     }
     return { commit }
   }

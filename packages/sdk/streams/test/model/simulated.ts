@@ -1,5 +1,6 @@
 import { json } from '@millrace/client'
 import { type App, type GlobalTable, streams } from '@millrace/streams'
+import { describe, type Description } from '../../src/graph/describe.ts'
 import { differences, type Program, programOf, type Row, rowsAsText } from './cases.ts'
 import { type Flow, Flows } from './flows.ts'
 import { tableOf, type Value } from './items.ts'
@@ -49,6 +50,10 @@ export class SimulatedProgram {
 
   get app(): App {
     return this.program.app
+  }
+
+  get internalTopics(): Description['internalTopics'] {
+    return describe(this.app.topology()).internalTopics
   }
 
   get text(): string {

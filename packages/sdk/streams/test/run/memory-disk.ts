@@ -16,6 +16,8 @@ const LOG = 'current.log'
  * into an immutable table when it is opened. Only logs are unsynced. Bytes are kept as Latin-1 strings.
  */
 export class MemoryDisk {
+  /** While this is set, each call that needs space fails. */
+  isFull = false
   private readonly name: string
   private readonly files = new Map<string, string>()
   /** The process that has each open database. */
@@ -29,18 +31,19 @@ export class MemoryDisk {
   mount(process: MountOptions): Disk & Disposable {
     const { files, locks } = this
     const call = <T>(run: () => T): Promise<T> => process.wait().then(run)
+    const grow = <T>(run: () => T): Promise<T> => call(() => (this.isFull ? fail('ENOSPC', this.name) : run()))
     return {
       identify: (directory) => `${this.name}:${basename(directory)}`,
       mkdir: () => process.wait(),
       list: (directory) => call(() => [...new Set(this.below(directory).map((name) => name.split(sep)[0] ?? ''))]),
       modifiedAt: () => call(() => Infinity),
       readFile: (path) => call(() => toBytes(files.get(path) ?? fail('ENOENT', path))),
-      writeFile: (path, content) => call(() => void files.set(path, toText(content))),
+      writeFile: (path, content) => grow(() => void files.set(path, toText(content))),
       rename: (from, to) => call(() => this.move(from, to)),
       remove: (path) => call(() => this.remove(path)),
       hasDatabase: (directory) => files.has(join(directory, 'CURRENT')),
-      openDatabase: (directory) => call(() => this.open(directory, process)),
-      copyDatabase: (from, to) => call(() => this.copy(from, to)),
+      openDatabase: (directory) => grow(() => this.open(directory, process)),
+      copyDatabase: (from, to) => grow(() => this.copy(from, to)),
       [Symbol.dispose]: () => locks.forEach((owner, directory) => owner === process && locks.delete(directory)),
     }
   }
@@ -82,9 +85,10 @@ export class MemoryDisk {
         return value === undefined ? undefined : toBytes(value)
       },
       entries,
-      async write(changes) {
+      write: async (changes) => {
         const line = `${JSON.stringify(changes.map(([key, value]) => [toText(key), value && toText(value)]))}\n`
         await process.wait()
+        if (this.isFull) fail('ENOSPC', log)
         replay(checked(), line)
         files.set(log, (files.get(log) ?? '') + line)
         process.written?.(directory)

@@ -68,4 +68,19 @@ export const STREAMS_BUGS: readonly PlantedBug[] = [
     'void this.producer.close({ timeoutMs: 0 })',
     'undefined',
   ]),
+  shownBy('undelete-after-restart', 'only the first changelog of a step is checked for a deletion', [
+    `${RUN}/resume.ts`,
+    'isKept(3)',
+    'true',
+  ]),
+  shownBy('undelete-after-creation', 'a running task commits to a recreated changelog', [
+    `${RUN}/task-runner.ts`,
+    'checkSameTopics(client, topicIds, sent)',
+    'void sent',
+  ]),
+  shownBy('undelete-global', 'a global table keeps its offsets in an undeleted topic', [
+    GLOBAL,
+    'undeleteCount(described)',
+    '0',
+  ]),
 ]

@@ -24,7 +24,7 @@ export function withStreams(plan: Plan): Plan {
       'transaction.state.log.num.partitions': '1',
       'transaction.state.log.replication.factor': String(replicas),
       'transaction.state.log.min.isr': String(minInSync),
-      ...(streams.episodes.includes('restore') && {
+      ...(streams.episodes.some((episode) => episode === 'restore' || episode.startsWith('undelete')) && {
         'remote.log.storage.url': BUCKET_URL,
         'remote.log.owner.lease.ms': '2000',
         'remote.log.manager.task.interval.ms': '400',

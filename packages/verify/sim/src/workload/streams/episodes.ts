@@ -5,6 +5,7 @@ import type { SimulatedProgram } from '../../../../../sdk/streams/test/model/ind
 import type { ClientProcess } from '../programs/client-process.ts'
 import { BUCKET_URL } from '../restores/site-operator.ts'
 import type { Judge } from './judge.ts'
+import { Losses } from './losses.ts'
 import { type Episode, PRICES, type StreamsPlan, type WorkerFault } from './plan.ts'
 import type { Site } from './site.ts'
 import type { WorkerMachine } from './worker-machine.ts'
@@ -44,9 +45,11 @@ const QUICK_COMPACTION = {
 /** The things that happen to a running application. The next one can begin while it is still recovering. */
 export class Episodes {
   private readonly deps: EpisodeDeps
+  private readonly losses: Losses
 
   constructor(deps: EpisodeDeps) {
     this.deps = deps
+    this.losses = new Losses(deps, (rounds) => this.write(rounds))
   }
 
   async play(episode: Episode): Promise<void> {
@@ -78,6 +81,17 @@ export class Episodes {
         return this.recreateGlobal()
       case 'cut-for-days':
         return this.cutForDays(machine)
+      case 'undelete':
+        return this.losses.undelete(machine)
+      case 'undelete-global':
+        return this.losses.undeleteGlobal(machine)
+      case 'undelete-after-creation':
+      case 'undelete-after-restart':
+        return this.losses.replaceChangelog({ restarts: episode === 'undelete-after-restart' })
+      case 'full-disk':
+        return this.losses.fillDisk(machine)
+      case 'return-after-weeks':
+        return this.losses.returnAfterWeeks(machine)
       default:
         return this.interrupt(machine, () => this.disturb(machine, episode))
     }

@@ -144,8 +144,11 @@ export class Judge {
 
   private async compareStore(state: State, store: string, partition: number): Promise<string | null> {
     const [start = 0, end = 0] = [state.position.begins?.[store], state.position.changelogs[store]]
-    const assign = [{ topic: `${this.deps.program.app.name}-${store}-changelog`, partition }]
-    const records = await collect(this.client.consumer({ assign, until: 'end' }))
+    const topic = `${this.deps.program.app.name}-${store}-changelog`
+    const records = await collect(this.client.consumer({ assign: [{ topic, partition }], until: 'end' }))
+    // The copy of a deleted topic stays on a disk until its task runs there again.
+    const topicId = this.client.cachedMetadata(topic)?.topicId
+    if ((state.position.topicIds[topic] ?? topicId) !== topicId) return null
     const toText = (bytes: Uint8Array | null): string | null => bytes && Buffer.from(bytes).toString('latin1')
     const decode = ({ key, value }: Entry<Uint8Array | null>): Entry => ({ key: toText(key), value: toText(value) })
     const expected = records.filter(({ offset }) => offset >= start && offset < end).map(decode)

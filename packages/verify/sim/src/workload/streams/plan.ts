@@ -7,6 +7,13 @@ export const PRICES = 'prices'
 export const WORKER_FAULTS = ['kill', 'power-cut', 'wipe', 'stop', 'close-client', 'pause', 'cut'] as const
 const BROKER_FAULTS = ['kill-broker', 'power-cut-of-brokers'] as const
 const GLOBAL_CHANGES = ['grow-global', 'grow-global-during-load', 'recreate-global', 'cut-for-days'] as const
+/** In every eighth seed of these themes, things are lost and come back. */
+const LOSSES: Partial<Record<Theme, Partial<StreamsPlan>>> = {
+  faults: { pattern: 'window', episodes: ['undelete-after-restart'] },
+  'foreign keys': { episodes: ['undelete', 'return-after-weeks'] },
+  standbys: { episodes: ['full-disk', 'undelete-after-creation'] },
+  'global tables': { episodes: ['undelete-global', 'full-disk'] },
+}
 
 export type WorkerFault = (typeof WORKER_FAULTS)[number]
 export type Episode =
@@ -19,6 +26,12 @@ export type Episode =
   | 'outage'
   | 'grow-input'
   | 'restore'
+  | 'undelete'
+  | 'undelete-global'
+  | 'undelete-after-creation'
+  | 'undelete-after-restart'
+  | 'full-disk'
+  | 'return-after-weeks'
 
 /** A stream processing application, its workers, and what happens to them. */
 export interface StreamsPlan {
@@ -92,6 +105,7 @@ export function drawStreams(seed: number, draw: Draw): StreamsPlan {
     errorsPer1000: draw.pick([0, 0, 10, 40]),
     ...THEMES[theme](draw),
   }
+  if (Math.floor(seed / THEME_NAMES.length) % 8 === 4) return { ...plan, ...LOSSES[theme] }
   if (theme === 'outage' || theme === 'global tables') return plan
   // Every fourth seed of a theme has rolling upgrades.
   const round = Math.floor(seed / THEME_NAMES.length) % 4

@@ -35,6 +35,8 @@ interface Running {
 
 /** Runs one real worker after another on the same disk. */
 export class WorkerMachine {
+  /** A worker that stops with this error stays down, and violates no invariant. */
+  expectedError: RegExp | null = null
   readonly host: string
   readonly disk: MemoryDisk
   private readonly deps: MachineDeps
@@ -81,6 +83,7 @@ export class WorkerMachine {
     }
     const { app } = this.deps.program
     process.run(run).catch((error: unknown) => {
+      if (this.expectedError?.test(String(error)) === true) return this.kill()
       // An old worker stops if it gets a task whose steps the new version has changed.
       if (app === this.deps.program.app || !String(error).includes('A newer version')) return failed(error)
       this.kill()

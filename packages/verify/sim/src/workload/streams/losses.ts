@@ -1,0 +1,110 @@
+import type { EpisodeDeps } from './episodes.ts'
+import { PRICES } from './plan.ts'
+import type { WorkerMachine } from './worker-machine.ts'
+
+const THREE_WEEKS_MS = 21 * 86_400_000
+
+/** The episodes in which a topic, a disk or a machine is lost for a while. */
+export class Losses {
+  private readonly deps: EpisodeDeps
+  private readonly write: (rounds: number) => Promise<void>
+
+  constructor(deps: EpisodeDeps, write: (rounds: number) => Promise<void>) {
+    this.deps = deps
+    this.write = write
+  }
+
+  /** While an input or an internal topic is deleted, the tasks of one worker move to the others. */
+  async undelete(machine: WorkerMachine): Promise<void> {
+    const { client, draw, process, program, writer } = this.deps
+    const internal = program.internalTopics.map(({ name }) => name)
+    const topic = draw.pick([...writer.topics, ...internal])
+    await this.delete(topic)
+    if (internal.includes(topic)) await this.write(2)
+    machine.kill()
+    await process.sleep(draw.between(0, 8_000))
+    await client.admin.undeleteTopic(topic)
+    machine.start()
+  }
+
+  /**
+   * A deleted changelog is created anew, by an operator or by workers that start. They may refuse to run, but they must
+   * commit nothing that is missing when the old topic has replaced the new one.
+   */
+  async replaceChangelog({ restarts }: { readonly restarts: boolean }): Promise<void> {
+    const { client, draw, program, machines, judge, process, plan } = this.deps
+    const { name } = draw.pick(program.internalTopics.filter(({ kind }) => kind === 'changelog'))
+    await judge.settle()
+    const { partitions } = await client.metadata(name)
+    await this.delete(name)
+    await this.tolerate(/A changelog of .* was deleted/, async () => {
+      if (restarts) {
+        for (const machine of machines) machine.kill()
+        for (const machine of machines) machine.start()
+        await process.sleep(2 * plan.sessionTimeoutMs)
+      } else await client.admin.createTopic({ name, partitions: partitions.length })
+      await this.write(8)
+      for (const machine of machines) machine.kill()
+      await client.admin.deleteTopic(name)
+      await client.admin.undeleteTopic(name)
+    })
+  }
+
+  /** The topic returns without its last records, and new ones take their offsets while a worker is stopped. */
+  async undeleteGlobal(machine: WorkerMachine): Promise<void> {
+    const { client, writer, judge } = this.deps
+    await client.admin.backUpCluster()
+    await writer.send(writer.drawPrices())
+    await judge.settle()
+    machine.kill()
+    await client.admin.deleteTopic(PRICES)
+    await client.admin.undeleteTopic(PRICES)
+    await writer.reconnect()
+    await writer.send(writer.drawPrices())
+    machine.start()
+    await judge.settle()
+  }
+
+  async fillDisk({ disk }: WorkerMachine): Promise<void> {
+    const { judge, draw, process } = this.deps
+    await judge.started()
+    await this.tolerate(/ENOSPC/, async () => {
+      disk.isFull = true
+      await this.write(draw.between(1, 6))
+      disk.isFull = false
+      await process.sleep(5_000)
+    })
+  }
+
+  /** A worker returns with its old state directory, and has to take over all tasks. */
+  async returnAfterWeeks(machine: WorkerMachine): Promise<void> {
+    const { judge, site, machines } = this.deps
+    await judge.settle()
+    machine.kill()
+    await this.write(10)
+    for (const other of machines) other.kill()
+    site.skippedMs += THREE_WEEKS_MS
+    machine.start()
+    await this.write(10)
+    for (const other of machines) other.start()
+  }
+
+  private async delete(topic: string): Promise<void> {
+    const { client, judge, site } = this.deps
+    await this.write(2)
+    await judge.settle()
+    site.trace('nemesis', `deletes ${topic}`)
+    await client.admin.backUpAndDeleteTopic(topic)
+  }
+
+  /** Lets workers stop with this error during a fault, and starts them again afterwards. */
+  private async tolerate(error: RegExp, fault: () => Promise<void>): Promise<void> {
+    const { machines } = this.deps
+    for (const machine of machines) machine.expectedError = error
+    await fault()
+    for (const machine of machines) {
+      machine.expectedError = null
+      machine.start()
+    }
+  }
+}
