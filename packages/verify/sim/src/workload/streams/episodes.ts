@@ -1,36 +1,11 @@
-import type { Draw } from '@millrace/base'
-import type { Client } from '@millrace/client'
 import { ProduceApi } from '@millrace/protocol'
-import type { SimulatedProgram } from '../../../../../sdk/streams/test/model/index.ts'
 import type { ClientProcess } from '../programs/client-process.ts'
 import { BUCKET_URL } from '../restores/site-operator.ts'
-import type { Judge } from './judge.ts'
+import type { EpisodeDeps } from './episode-deps.ts'
 import { Losses } from './losses.ts'
-import { type Episode, PRICES, type StreamsPlan, type WorkerFault } from './plan.ts'
-import type { Site } from './site.ts'
+import { type Episode, PRICES, type WorkerFault } from './plan.ts'
 import type { WorkerMachine } from './worker-machine.ts'
-import { isStream, type Writer } from './writer.ts'
-
-/** The faults of the cluster. */
-export interface Brokers {
-  killOne(forMs: number): void
-  cutPower(forMs: number): void
-  /** Starts an empty cluster with a copy of the bucket, and moves the site to it. */
-  replace(): void
-}
-
-export interface EpisodeDeps {
-  readonly plan: StreamsPlan
-  readonly program: SimulatedProgram
-  readonly site: Site
-  readonly draw: Draw
-  readonly process: ClientProcess
-  readonly client: Client
-  readonly machines: readonly WorkerMachine[]
-  readonly writer: Writer
-  readonly judge: Judge
-  readonly brokers: Brokers
-}
+import { isStream } from './writer.ts'
 
 /** A request begins with its length. */
 const API_KEY_AT = 4

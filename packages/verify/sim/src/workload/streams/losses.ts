@@ -1,4 +1,4 @@
-import type { EpisodeDeps } from './episodes.ts'
+import type { EpisodeDeps } from './episode-deps.ts'
 import { PRICES } from './plan.ts'
 import type { WorkerMachine } from './worker-machine.ts'
 
