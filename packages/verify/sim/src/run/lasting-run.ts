@@ -16,6 +16,11 @@ import { LastingPrograms, STEADY_MS } from './lasting-programs.ts'
 const S = 1_000_000
 /** The timeout for each step. It is six times the longest timeout of the nodes. */
 const BOUND_US = 60 * S
+/**
+ * A broker whose link always returns within its session timeout is never fenced, and so keeps its partitions. They
+ * make progress only while the link is up, which is a quarter of the time.
+ */
+const FLAPPING_BOUND_US = 4 * BOUND_US
 /** The fault has had its effect after this time, so what succeeds later is not luck. */
 const ONSET_US = 2 * S
 
@@ -131,7 +136,8 @@ export class LastingRun {
       const what = missing()
       return what === null ? null : `${this.describe()}\n${what}`
     }
-    return this.deps.driver.waitUntil(invariant, why, BOUND_US)
+    const isFlapping = invariant === 'lasting-liveness' && this.deps.plan.kind === 'link-flaps'
+    return this.deps.driver.waitUntil(invariant, why, isFlapping ? FLAPPING_BOUND_US : BOUND_US)
   }
 
   /** The fault, and what the controller knows. */
