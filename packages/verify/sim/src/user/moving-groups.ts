@@ -13,7 +13,7 @@ export async function moveConsumer(migration: Migration): Promise<void> {
   await expectKept(migration, group)
 }
 
-/** A group that has had a member in the copy, and has an offset of its own in one partition, keeps those of all partitions there. */
+/** A group that has had a member, and has its own offset in one partition of the copy, keeps those of all of them. */
 export async function moveMember(migration: Migration): Promise<void> {
   const { client, mover } = migration
   const group = 'billing'
@@ -23,8 +23,10 @@ export async function moveMember(migration: Migration): Promise<void> {
   await migration.caughtUp()
   await commit(migration, { group, topic: migration.source, offset: 1_000_000 })
   await copiedOffset(migration, group)
+  // A member of our client that read the copy would renew the copied offset, and so make it the group's own.
+  await migration.create({ name: 'invoices' })
   await migration.until('the group has had a member', async () => {
-    const reader = client.consumer({ group, topics: [migration.copy], from: 'latest' })
+    const reader = client.consumer({ group, topics: ['invoices'], from: 'latest' })
     const read = reader[Symbol.asyncIterator]().next()
     await Promise.race([read.catch(() => undefined), mover.sleep(LOOKED_MS / 2)])
     await reader.close()
