@@ -1,4 +1,4 @@
-import { bug, type PlantedBug } from './bug.ts'
+import { bug, type PlantedBug, rare } from './bug.ts'
 
 /** Bugs in the producer state of replicas. */
 export const PRODUCER_BUGS: readonly PlantedBug[] = [
@@ -27,11 +27,14 @@ export const PRODUCER_BUGS: readonly PlantedBug[] = [
     'yield* this.states.loadInSteps(source, continueCrc32c)',
     'yield* new ProducerStates().loadInSteps(source, continueCrc32c)',
   ]),
-  bug('a cut of the log leaves its producers as they were', [
-    'cluster/transactions/src/producer-states.ts',
-    'this.undoLog.undo(endOffset, (rows, row) => this.restore(rows, row, reopened))\n',
-    '',
-  ]),
+  rare(
+    'busy-topics',
+    bug('a cut of the log leaves its producers as they were', [
+      'cluster/transactions/src/producer-states.ts',
+      'this.undoLog.undo(endOffset, (rows, row) => this.restore(rows, row, reopened))\n',
+      '',
+    ]),
+  ),
   bug('a repeated batch is acknowledged before it is committed', [
     'cluster/broker/src/replicas/leader-appends.ts',
     'if (acks === 1 && !this.log.mayLose(lastOffset + 1)) {',

@@ -22,11 +22,14 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     'for (let at = abortedAt; at < bytes.length; at += ABORTED_BYTES)',
     'for (let at = abortedAt; at < abortedAt; at += ABORTED_BYTES)',
   ]),
-  bug('offsets of an open transaction count at once', [
-    'cluster/groups/src/offsets/requests.ts',
-    'registry.addPending(producerId, record)',
-    'registry.apply(record)',
-  ]),
+  rare(
+    'offsets',
+    bug('offsets of an open transaction count at once', [
+      'cluster/groups/src/offsets/requests.ts',
+      'registry.addPending(producerId, record)',
+      'registry.apply(record)',
+    ]),
+  ),
   bug('a marker counts as written before it is committed', [
     'cluster/broker/src/replicas/transactional-appends.ts',
     "this.appends.append(batch, -1, (code) => done(code), 'coordinator')",
@@ -60,9 +63,12 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     'const isSameEnd = status === (commit ? CompleteCommit : CompleteAbort)',
     'const isSameEnd = status === CompleteCommit || status === CompleteAbort',
   ]),
-  bug('a transaction without its producer never times out', [
-    'cluster/transactions/src/coordinator/transaction-shard.ts',
-    'if (openMs >= transaction.timeoutMs) this.prepare',
-    'if (openMs < 0) this.prepare',
-  ]),
+  rare(
+    'busy-topics',
+    bug('a transaction without its producer never times out', [
+      'cluster/transactions/src/coordinator/transaction-shard.ts',
+      'if (openMs >= transaction.timeoutMs) this.prepare',
+      'if (openMs < 0) this.prepare',
+    ]),
+  ),
 ]
