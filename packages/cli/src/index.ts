@@ -1,5 +1,5 @@
 export { runCommandLine } from './command-line.ts'
-export { heapFlags } from './v8-flags.ts'
+export { heapFlags } from './heap-flags.ts'
 export { applyCluster, exportCluster, loadClusterFile, planCluster } from '@millrace/operations'
 export type {
   ApplyOptions,

@@ -13,9 +13,9 @@ const { keepAfterHangup } = await import('./signals.ts')
 keepAfterHangup()
 
 // Before the rest is loaded: a young generation that has grown does not shrink.
-const { compilerFlags, heapFlags, preloadedBuiltins } = await import('./v8-flags.ts')
+const { heapFlags, preloadedBuiltins } = await import('./heap-flags.ts')
 for (const name of preloadedBuiltins(process.argv[2])) process.getBuiltinModule(name)
-for (const flag of [...heapFlags(process.argv[2]), ...compilerFlags(process.argv[2])]) setFlagsFromString(flag)
+for (const flag of heapFlags(process.argv[2])) setFlagsFromString(flag)
 if (['server', '--service-process'].includes(process.argv[2] ?? ''))
   (await import('./thread-priorities.ts')).setThreadPriorities(process.argv[2] === 'server' ? 'node' : 'services')
 

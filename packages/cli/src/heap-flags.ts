@@ -17,15 +17,6 @@ export function heapFlags(command: string | undefined): readonly string[] {
   ]
 }
 
-/**
- * Lets a node optimize its code sooner. Most functions run once per request, so with V8's defaults a node that has
- * started needs a third more CPU time for tens of thousands of requests.
- */
-export function compilerFlags(command: string | undefined): readonly string[] {
-  if (command !== 'server') return []
-  return ['--invocation-count-for-turbofan=1000', '--minimum-invocations-after-ic-update=100']
-}
-
 /** Node's modules that a command loads before it sets the flags. Afterwards V8 rejects Node's code cache and compiles them, which takes 100 ms longer. */
 export function preloadedBuiltins(command: string | undefined): readonly string[] {
   const ofClients = ['child_process', 'crypto', 'tls', 'zlib']
