@@ -12,15 +12,20 @@ const PROGRAM = `
   })`
 const hasNamedThreads = process.platform === 'linux' && Number.parseInt(process.versions.node) >= 24
 
-it.runIf(hasNamedThreads)("a server lowers the priority of V8's helper threads, and of no others", () => {
+it.runIf(hasNamedThreads).each([
+  ['server', 0],
+  ['--service-process', 5],
+])("%s raises its niceness by %i, and that of V8's helper threads by 8 more", (command, raise) => {
   const preload = `--import=data:text/javascript,${encodeURIComponent(PROGRAM)}`
   const main = `${import.meta.dirname}/../src/main.js`
-  const output = execFileSync(process.execPath, [preload, main, 'server', '--help'], { encoding: 'utf8' })
+  const output = execFileSync(process.execPath, [preload, main, command, '--help'], { encoding: 'utf8' })
   const { initial, threads } = JSON.parse(output.split('\n').at(-1)!) as {
     initial: number
     threads: [string, number][]
   }
   const niceness = (isHelper: boolean): Set<number> =>
     new Set(threads.filter(([name]) => name.includes('V8Worker') === isHelper).map(([, value]) => value))
-  expect([niceness(true), niceness(false)]).toEqual([new Set([Math.min(initial + 8, 19)]), new Set([initial])])
+  expect([niceness(true), niceness(false)]).toEqual(
+    [8, 0].map((more) => new Set([Math.min(initial + raise + more, 19)])),
+  )
 })
