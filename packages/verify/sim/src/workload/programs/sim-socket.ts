@@ -16,6 +16,8 @@ export class SimSocket implements ClientSocket {
   private readonly stream: ByteStream
   private readonly handler: SocketHandler
   private readonly events: SocketEvents
+  /** These functions complete the writes that the stream has not sent yet. */
+  private readonly unsent = new Set<() => void>()
   private isOpen = false
   private isDestroyed = false
 
@@ -37,7 +39,11 @@ export class SimSocket implements ClientSocket {
   write(parts: readonly Uint8Array[], written?: (error?: Error | null) => void): void {
     if (!this.isDestroyed) this.events.errors?.onRequest(parts)
     this.events.sending(parts)
-    this.stream.write(parts, () => written?.(this.isDestroyed ? new Error('the socket was destroyed') : null))
+    const complete = (): void => {
+      if (this.unsent.delete(complete)) written?.(this.isDestroyed ? new Error('the socket was destroyed') : null)
+    }
+    if (written !== undefined) this.unsent.add(complete)
+    this.stream.write(parts, complete)
   }
 
   destroy({ reset } = { reset: false }): void {
@@ -49,6 +55,8 @@ export class SimSocket implements ClientSocket {
 
   private closed(why: string): void {
     this.events.ended(this)
+    // Node completes the writes of a destroyed socket at once, whereas the stream goes on sending for a while.
+    if (this.isDestroyed) for (const complete of this.unsent) complete()
     const isOrderly = this.isOpen && why.includes('the other side closed')
     if (!isOrderly && !this.isDestroyed) this.handler.failed(new Error(why))
     this.handler.closed()
