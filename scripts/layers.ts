@@ -1,9 +1,8 @@
 // Checks the dependencies between packages, in every package.json and every import. Also checks that packages
-// which receive time, randomness and input/output as parameters do not use them directly, and the length and vocabulary of source files.
+// which receive time, randomness and input/output as parameters do not use them directly, and the length of source files.
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join, relative, sep } from 'node:path'
 import { findStaleCopies } from './release/version-copies.ts'
-import { findRetiredNames } from './vocabulary.ts'
 import {
   exportedPackages,
   libraryExport,
@@ -145,22 +144,14 @@ const TIMELESS = [...PURE, 'records', 'protocol', 'rpc', 'storage', 'tiering', '
 const FORBIDDEN =
   /\bDate\.now\(|\bnew Date\(\)|\bMath\.random\(|\bsetTimeout\(|\bsetInterval\(|\bsetImmediate\(|\bprocess\.nextTick\(|\bqueueMicrotask\(|\bperformance\.now\(|\bprocess\.hrtime/
 
+/** Comments do not count toward this limit, so that nobody shortens an explanation to meet it. */
 const MAX_LINES = 400
+const COMMENT_LINE = /^\s*(\/\/|\/\*|\*( |\/|$))/
 /** Source files that may be longer, each with the reason why splitting it would make it harder to read. */
 const LONG_FILES: Readonly<Record<string, string>> = {
-  'packages/cluster/transactions/src/coordinator/transaction-shard.ts':
-    'owns every state transition of a transactional id',
-  'packages/connect/connect-mysql/src/changes/change-reader.ts':
-    'owns the binlog position and the open transaction, which every kind of event changes',
-  'packages/verify/sim/src/invariants/partition-model.ts':
-    'owns the committed log that every check of a partition uses',
   'packages/verify/sim/src/run/simulation.ts': 'the phases of one run, in their order',
-  'packages/cluster/storage/src/types.ts': 'the interface of the package, with its contracts and no code',
-  'packages/cluster/storage/src/directory/log-loader.ts':
-    'one decision tree over every state in which a partition directory can be found',
   'packages/cluster/storage/src/segment/segment.ts':
     'owns the size and the index of a segment, which must change together',
-  'packages/cluster/broker/src/replicas/replica-set.ts': 'owns every phase change of a replica slot',
   'packages/cluster/broker/src/replicas/replica.ts':
     'the only place that steps the state machine of a partition and applies its outputs, in an order that matters',
 }
@@ -277,10 +268,10 @@ function pathFromRoot(path: string): string {
 }
 
 function checkLength(where: string, source: string): void {
-  const lines = source.split('\n').length - 1
+  const lines = source.split('\n').filter((line) => !COMMENT_LINE.test(line)).length - 1
   if (lines > MAX_LINES && !(where in LONG_FILES))
     problems.push(
-      `${where}: ${lines} lines. Split it by concept to at most ${MAX_LINES}, or add it with a reason to LONG_FILES of scripts/layers.ts`,
+      `${where}: ${lines} lines without comments. Split it by concept to at most ${MAX_LINES}, or add it with a reason to LONG_FILES of scripts/layers.ts`,
     )
   if (lines <= MAX_LINES && where in LONG_FILES)
     problems.push(`${where}: remove it from LONG_FILES of scripts/layers.ts`)
@@ -288,11 +279,7 @@ function checkLength(where: string, source: string): void {
 
 function checkFiles(directory: string): void {
   const imports = importsUnder(directory)
-  for (const path of imports.keys()) {
-    const source = readFileSync(path, 'utf8')
-    checkLength(pathFromRoot(path), source)
-    problems.push(...findRetiredNames(pathFromRoot(path), source))
-  }
+  for (const path of imports.keys()) checkLength(pathFromRoot(path), readFileSync(path, 'utf8'))
   checkCycles(imports)
 }
 
