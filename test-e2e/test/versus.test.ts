@@ -120,10 +120,10 @@ test('the ramp ends when two windows at one rate pass the limit, and has no resu
 
 test('only loads that are bound by bytes have long windows, and no warm JVM is killed before the last deployment', () => {
   const long = LOADS.filter((load) => windowSeconds(load, PLAN) === 20)
-  expect(long.map(({ name }) => name)).toEqual(['bulk', 'large', 'lz4'])
+  expect(long.map(({ name }) => name)).toEqual(['bulk', 'large', 'lz4', 'bulk-beside-idle'])
   expect(splitByDeployment(PLAN, DEPLOYMENTS)).toMatchObject([
-    { deployment: 'production', failovers: 0, systems: ['Kafka', 'before', 'Millrace'], loads: { length: 14 } },
-    { deployment: 'plain', failovers: 3, systems: SYSTEMS, loads: { length: 13 } },
+    { deployment: 'production', failovers: 0, systems: ['Kafka', 'before', 'Millrace'], loads: { length: 15 } },
+    { deployment: 'plain', failovers: 3, systems: SYSTEMS, loads: { length: 14 } },
   ])
 })
 
@@ -171,7 +171,7 @@ test('the baseline program runs only the loads of producers, and the backlog is 
     'baseline',
   ])
   expect(loadsOf('baseline')).toEqual(['bulk', 'large', 'lz4', 'zstd', 'one-by-one', 'ramp'])
-  expect(loadsOf('Millrace')).toHaveLength(14)
+  expect(loadsOf('Millrace')).toHaveLength(15)
   expect(loadsOf('Kafka, synced')).not.toContain('backlog')
 })
 

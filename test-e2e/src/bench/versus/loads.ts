@@ -8,6 +8,8 @@ export interface Load {
   /** What speed and CPU time are given for. */
   readonly unit: 'record' | 'transaction' | 'commit' | 'job'
   readonly partitions: number
+  /** The number of partitions in a second topic, which no client uses. */
+  readonly idlePartitions: number
   readonly writers: number
   readonly recordBytes: number
   /** Records per second of all writers together; 0 for as many as possible. */
@@ -32,6 +34,7 @@ const USUAL = {
   step: 'send',
   unit: 'record',
   partitions: USUAL_PARTITIONS,
+  idlePartitions: 0,
   writers: 1,
   recordBytes: 1_000,
   rate: 0,
@@ -53,6 +56,7 @@ export const LOADS: readonly Load[] = [
     title: 'lz4, batches of 128 KB',
     producer: { 'batch.size': '131072', 'linger.ms': '10', 'compression.type': 'lz4' },
   },
+  { ...USUAL, name: 'bulk-beside-idle', title: 'default batches, beside 150 idle partitions', idlePartitions: 150 },
   { ...USUAL, name: 'zstd', title: 'zstd, 10,000 records/s', rate: 10_000, producer: { 'compression.type': 'zstd' } },
   {
     ...SMALL,
@@ -102,6 +106,7 @@ export function isByteBound({ step, rate }: Load): boolean {
 }
 
 /** Whether the baseline program can serve a load. It knows only producers. */
-export function isPlainProduce({ step, readers, partitions }: Load): boolean {
+export function isPlainProduce({ step, readers, partitions, idlePartitions }: Load): boolean {
+  if (idlePartitions > 0) return false
   return (step === 'send' || step === 'send-and-wait') && readers === 0 && partitions === USUAL_PARTITIONS
 }

@@ -21,6 +21,7 @@ const CLEANUP_MS = 20_000
 /** Kafka's default for `flush.messages`. */
 const NEVER = '9223372036854775807'
 const COMPILER_PRIORITY = 7
+const IDLE_TOPIC = 'idle'
 
 /** The topic of a load, with the clients that are connected to it. */
 interface Topic {
@@ -47,6 +48,7 @@ export class MeasuredCluster {
   private flush: Flush | null
   /** Only `mix` opens more than one. */
   private readonly topics: Topic[] = []
+  private idlePartitions = 0
 
   private constructor(nodes: ClusterNodes, flush: Flush, tools: Tools) {
     this.system = nodes.system
@@ -68,6 +70,7 @@ export class MeasuredCluster {
   /** Like `deploy`, but it always begins with an empty cluster. */
   async reset(deployment: Deployment, say: (text: string) => void): Promise<number | undefined> {
     if (this.nodes.deployment === null) return this.nodes.deploy(deployment)
+    this.idlePartitions = 0
     await this.run('disconnect', {})
     if (this.system !== 'Kafka') return this.nodes.deploy(deployment)
     try {
@@ -169,6 +172,7 @@ export class MeasuredCluster {
     const { bootstrap, nodes } = this.processes
     const topic = `failover-${++MeasuredCluster.topics}`
     await this.nodes.start()
+    await this.setIdlePartitions(0)
     await using client = createClient({ bootstrap })
     await client.admin.createTopic({ name: topic, partitions: 1, replicationFactor: 3 })
     const described = async (): Promise<{ leader: number | null; isr: readonly number[] } | undefined> =>
@@ -199,7 +203,19 @@ export class MeasuredCluster {
     if (this.topics[0]?.load === loads[0]) return
     await this.close()
     await this.nodes.start()
+    await this.setIdlePartitions(sum(loads.map((load) => load.idlePartitions)))
     await completeAll(loads.map((load) => this.open(load)))
+  }
+
+  /** The idle topic stays when a load's full topic is replaced, so that its creation does not slow a timed window. */
+  private async setIdlePartitions(partitions: number): Promise<void> {
+    const previous = this.idlePartitions
+    if (partitions === previous) return
+    if (previous > 0) await this.run('delete', { topic: IDLE_TOPIC })
+    if (partitions > 0) await this.run('create', { topic: IDLE_TOPIC, partitions })
+    this.idlePartitions = partitions
+    // The brokers create and delete the logs after the controller has responded.
+    await sleep((previous + partitions) * PARTITION_MS)
   }
 
   private async open(load: Load): Promise<void> {

@@ -36,7 +36,10 @@ function lighten(load: Load): Load {
 
 /** Runs all loads at the same time. Code that is compiled for one load alone is discarded when the next takes another branch. */
 export async function warmUpMixed(cluster: MeasuredCluster, { loads }: Plan, { isOver, say }: WarmUp): Promise<void> {
-  const mix = loads.filter(({ step, isRamp }) => step !== 'read-backlog' && step !== 'work' && !isRamp).map(lighten)
+  const mix = loads
+    .filter(({ step, isRamp }) => step !== 'read-backlog' && step !== 'work' && !isRamp)
+    .filter(({ idlePartitions }) => idlePartitions === 0)
+    .map(lighten)
   if (mix.length < 2) return
   try {
     for (let calm = 0; calm < CALM_WINDOWS && !isOver();) {
