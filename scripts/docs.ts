@@ -4,6 +4,7 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, sep } from 'node:path'
 import { aclTable } from './references/acls.ts'
+import { benchmarkCharts, withResults } from './references/benchmarks.ts'
 import { clusterFileKeys } from './references/cluster-file.ts'
 import { commandReference } from './references/commands.ts'
 import { withGenerated } from './references/markdown.ts'
@@ -74,7 +75,7 @@ for (const page of pages) {
   const path = join(ROOT, page)
   if (!existsSync(path)) continue
   let text = readFileSync(path, 'utf8')
-  const current = GENERATED[page.replaceAll(sep, '/')]?.(text) ?? withSources(page, text)
+  const current = GENERATED[page.replaceAll(sep, '/')]?.(text) ?? withResults(withSources(page, text))
   if (text !== current && process.argv.includes('--write')) writeFileSync(path, (text = current))
   else if (text !== current) problems.push(`${page} is out of date; run node scripts/docs.ts --write`)
   checkParts(page, text)
@@ -95,7 +96,7 @@ for (const page of pages) {
     )
 }
 
-for (const [file, text] of protoFiles())
+for (const [file, text] of [...protoFiles(), ...benchmarkCharts()])
   if (process.argv.includes('--write')) writeFileSync(join(ROOT, file), text)
   else if (readFileSync(join(ROOT, file), 'utf8') !== text)
     problems.push(`${file} is out of date; run node scripts/docs.ts --write`)

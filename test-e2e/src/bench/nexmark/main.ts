@@ -6,18 +6,18 @@ import { type Client, createClient, json } from '@millrace/client'
 import { type NexmarkEvent, nexmarkEvents } from '../../../../packages/sdk/streams/test/nexmark/events.ts'
 import { QUERIES } from '../../../../packages/sdk/streams/test/nexmark/queries.ts'
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { markdownTable } from '../../harness/report/markdown-table.ts'
 import { Application, killApplications } from './application.ts'
 import { CLOSING, measure, type Measurement } from './measure.ts'
-import { picture } from './picture.ts'
-import { type Comparison, compare, formatCompilerShare, table } from './report.ts'
+import { type Comparison, compare, formatCompilerShare, tableRows } from './report.ts'
 import { kafkaStreams, MILLRACE_STREAMS, type System } from './systems.ts'
 import { cleanAtSignal, program } from '../../harness/program.ts'
 
-const USAGE = `npm run bench:streams -- [--events 200000] [--queries q0,q5] [--rounds 3] [--warm-up 120] [--nodes 1] [--results file.json] [--picture file.svg] [--json]
+const USAGE = `npm run bench:streams -- [--events 200000] [--queries q0,q5] [--rounds 3] [--warm-up 120] [--nodes 1] [--results file.json] [--json]
 
 Each query reads the events with one worker, exactly once. With Java and KAFKA_LIBS=<directory of Apache Kafka's jars> Kafka Streams does the same in turn.
 Each system runs all queries in one process. A query is repeated until the JVM's compilers use at most 5% of the CPU time, or for --warm-up seconds.
-With --results, the table and the picture have the rounds of all runs that used this file.`
+With --results, the table has the rounds of all runs that used this file.`
 const { values, say } = program(USAGE, {
   events: '200000',
   queries: Object.keys(QUERIES).join(),
@@ -25,7 +25,6 @@ const { values, say } = program(USAGE, {
   'warm-up': '120',
   nodes: '1',
   results: null,
-  picture: null,
   json: false,
 })
 const STEP_MS = 1
@@ -136,7 +135,7 @@ async function run(): Promise<Comparison[]> {
 }
 
 const comparisons = await run()
-say(table(comparisons))
+const [head = [], ...rows] = tableRows(comparisons)
+say(markdownTable(head, rows))
 if (values.json) process.stdout.write(`${JSON.stringify(comparisons)}\n`)
-if (values.picture !== undefined) writeFileSync(values.picture, picture(comparisons))
 process.exitCode = comparisons.every(({ millrace }) => millrace.isRight) ? 0 : 1

@@ -1,11 +1,10 @@
-import { markdownTable } from '../../harness/report/markdown-table.ts'
 import { AT_REST, type Measurement } from './measure.ts'
 
 /** What the queries do. */
-export const TITLES: Readonly<Record<string, string>> = {
-  q0: 'pass bids on',
-  q1: 'convert their prices',
-  q2: 'select some of them',
+const TITLES: Readonly<Record<string, string>> = {
+  q0: 'pass-through',
+  q1: 'currency conversion',
+  q2: 'filter',
   q3: 'join tables',
   q4: 'join streams, then two averages',
   q5: 'most bids, in hopping windows',
@@ -53,8 +52,8 @@ export function formatCompilerShare({ compilerShare }: Figures): string {
   return `${Math.round(compilerShare * 100)}%${compilerShare > AT_REST ? ' (not at rest)' : ''}`
 }
 
-/** In Markdown. */
-export function table(comparisons: readonly Comparison[]): string {
+/** Returns the header and a row for each query. */
+export function tableRows(comparisons: readonly Comparison[]): string[][] {
   const cells = (figures: Figures | null): readonly [speed: string, memory: string] => {
     if (figures === null) return ['–', '–']
     const speed = `${Math.round(figures.eventsPerCore / 1000)},000`
@@ -67,12 +66,12 @@ export function table(comparisons: readonly Comparison[]): string {
     return [`${query}: ${TITLES[query]}`, speed, theirSpeed, compilers, memory, theirMemory]
   })
   const head = [
-    'events/s and core',
+    'Query',
     'Millrace',
     'Kafka Streams',
-    'its JIT compilers',
-    'peak MB, Millrace',
-    'peak MB, Kafka Streams',
+    'Its JIT compilers',
+    'Peak MB, Millrace',
+    'Peak MB, Kafka Streams',
   ]
-  return markdownTable(head, rows)
+  return [head, ...rows]
 }

@@ -187,7 +187,7 @@ function versionedName(result: Result): string {
 }
 
 /** The names of codecs stay in lower case. */
-function capitalize(title: string): string {
+export function capitalize(title: string): string {
   return title.replace(/^(?!lz4|zstd)./, (first) => first.toUpperCase())
 }
 

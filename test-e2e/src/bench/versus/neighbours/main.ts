@@ -9,7 +9,7 @@ import { figure } from '../report.ts'
 import { probedProgram } from '../systems.ts'
 import { type DiskModel, DISKS } from './model-disk.ts'
 import { type Neighbour, NEIGHBOURS, until } from './neighbours.ts'
-import { type Measurement, picture, type Result, tables } from './report.ts'
+import { type Measurement, type Result, tables } from './report.ts'
 import { RECORD_BYTES, Site } from './site.ts'
 
 const USAGE = `npm run bench:versus -- neighbours [options]
@@ -26,7 +26,6 @@ Needs root on Linux, kcat, gcc, pkg-config, libfuse3-dev and e2fsprogs, and for 
   --kafka 4.4.0       the version of Kafka, which is downloaded once
   --save FILE         saves the results as JSON after each neighbour; default .cache/neighbours.json
   --from FILE,FILE    measures nothing, and reports the results in these files; a later cell replaces an earlier one
-  --picture FILE.svg  draws the results of the first disk
   --json              prints the results as JSON, and all else to standard error`
 
 const { values, say, whole } = program(USAGE, {
@@ -39,7 +38,6 @@ const { values, say, whole } = program(USAGE, {
   kafka: '4.4.0',
   save: join(import.meta.dirname, '../../../../../.cache/neighbours.json'),
   from: null,
-  picture: null,
   json: false,
 })
 
@@ -186,7 +184,6 @@ function read(files: readonly string[]): readonly Result[] {
 async function main(): Promise<boolean> {
   const results = values.from === undefined ? await measure() : read(values.from.split(','))
   say(tables(results))
-  if (values.picture !== undefined) writeFileSync(values.picture, picture(results))
   await new Promise((written) => process.stdout.write(values.json ? `${JSON.stringify(results)}\n` : '', written))
   return results.every(({ failure }) => failure === undefined)
 }
