@@ -67,6 +67,7 @@ export const LIMIT_TABLE = {
   /**
    * A log that has this much for one write of the journal syncs it in its segment instead, so that it is written only once. It is more than
    * the five default batches that a producer has in flight, and less than one nearly full batch of 128 KiB.
+   * A lower threshold does not pay off: syncing appends of 70 KiB takes a third more CPU time and is no faster.
    */
   largeAppendBytes: limit(96 * KIB, 1),
   /** The bytes that a disk may have in flight at least. The window grows up to 64 times as much. */

@@ -12,6 +12,8 @@ const DECODERS = {
   snappy: inflateSnappyInto,
 }
 
+// Reusing memory avoids page faults, which can make decompression several times slower. The work stays on the main
+// thread, because handing a default batch to a worker thread takes more CPU time than decompressing it.
 let arena: Arena | null = null
 
 /**

@@ -7,6 +7,7 @@ export const LARGE_YOUNG_GENERATION = ['--min-semi-space-size=64', '--max-semi-s
 export const FEWER_FULL_COLLECTIONS = [
   '--external-memory-accounted-in-global-limit',
   '--initial-old-space-size=512',
+  // A growth of 200% would make full collections rarer still, but a test worker would then reach 4.5 GB.
   '--heap-growing-percent=50',
   '--no-memory-reducer',
 ]
