@@ -1,7 +1,7 @@
 // What `npm run hunt` can run.
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { SCENARIO_NAMES } from '../../packages/verify/sim/src/run/scenarios.ts'
+import { SCENARIO_NAMES } from '../../packages/verify/sim/src/run/scenarios/scenarios.ts'
 import { HAS_SERVERS, WITHOUT_SERVERS } from '../../packages/verify/test-servers/src/index.ts'
 import { owningPackage, ROOT } from '../workspace.ts'
 

@@ -1,8 +1,8 @@
 // `npm run sim:ci`: the simulator's fixed seeds. All runs share two processes, because each process compiles the simulator anew.
 import { pathToFileURL } from 'node:url'
 import { bundled } from '../../packages/cli/test/bundle.ts'
-import { WorkerPool } from '../../packages/verify/sim/src/run/jobs.ts'
-import { type ManyOptions, runMany } from '../../packages/verify/sim/src/run/many.ts'
+import { WorkerPool } from '../../packages/verify/sim/src/run/seeds/jobs.ts'
+import { type ManyOptions, runMany } from '../../packages/verify/sim/src/run/seeds/seed-range.ts'
 import { ROOT } from '../workspace.ts'
 import { parseOptions } from './options.ts'
 
@@ -29,7 +29,7 @@ const RUNS: readonly (Omit<ManyOptions, 'seconds'> & { readonly first: number })
 ]
 
 // Calls between the modules of a bundle are cheaper. The first run compares the bundle's digests with golden.json, which the sources wrote.
-const worker = await bundled(ROOT, 'packages/verify/sim/src/run/worker.ts')
+const worker = await bundled(ROOT, 'packages/verify/sim/src/run/seeds/worker.ts')
 using pool = new WorkerPool(2, pathToFileURL(worker))
 const results: string[] = []
 for (const whole of RUNS) {

@@ -1,11 +1,11 @@
 // `npm run sim`: runs many seeds, shows what happens in one of them, or finds the smallest plan that fails.
 import { parseArgs } from 'node:util'
 import { runCores, traceCores } from './cores/run-cores.ts'
-import { checkGolden, writeGolden } from './run/golden.ts'
-import { WorkerPool } from './run/jobs.ts'
-import { runMany } from './run/many.ts'
-import { shrinkSeed, tracePlanFile, traceSeed } from './run/one.ts'
-import { SCENARIO_NAMES, type ScenarioName } from './run/scenarios.ts'
+import { checkGolden, writeGolden } from './run/seeds/golden.ts'
+import { WorkerPool } from './run/seeds/jobs.ts'
+import { runMany } from './run/seeds/seed-range.ts'
+import { shrinkSeed, tracePlanFile, traceSeed } from './run/seeds/single-seed.ts'
+import { SCENARIO_NAMES, type ScenarioName } from './run/scenarios/scenarios.ts'
 
 const USAGE = `Runs simulated clusters of Millrace with random faults. A seed determines everything that happens in a run.
 

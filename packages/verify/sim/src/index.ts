@@ -1,6 +1,6 @@
 export type * from './workload/types.ts'
-export { drawPlan } from './run/draw-plan.ts'
-export type { Plan } from './run/plan.ts'
+export { drawPlan } from './run/plan/draw-plan.ts'
+export type { Plan } from './run/plan/plan.ts'
 export type { RunCounts, RunReport, ViolationReport } from './run/report.ts'
 export { runPlan, runSeed } from './run/run.ts'
 export type { RunOptions } from './run/run.ts'

@@ -1,5 +1,5 @@
 import { errorMessage } from '@millrace/base'
-import { seedSequence } from '../run/many.ts'
+import { seedSequence } from '../run/seeds/seed-range.ts'
 import { RaftSimulation } from './raft/raft-simulation.ts'
 import { runGroup } from './replication/run.ts'
 

@@ -1,4 +1,4 @@
-import type { ScenarioName } from '../run/scenarios.ts'
+import type { ScenarioName } from '../run/scenarios/scenarios.ts'
 
 /** A replacement in a source file. `matching.ts` has the rules for `find`. */
 export interface Patch {

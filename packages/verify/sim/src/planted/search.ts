@@ -1,5 +1,5 @@
-import { runOneAfterAnother, SeedWorker } from '../run/jobs.ts'
-import type { ScenarioName } from '../run/scenarios.ts'
+import { runOneAfterAnother, SeedWorker } from '../run/seeds/jobs.ts'
+import type { ScenarioName } from '../run/scenarios/scenarios.ts'
 import type { Mutant } from './mutant.ts'
 import { SeedSearch } from './seed-search.ts'
 

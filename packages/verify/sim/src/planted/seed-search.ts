@@ -1,4 +1,4 @@
-import { seedAfter } from '../run/many.ts'
+import { seedAfter } from '../run/seeds/seed-range.ts'
 import type { RunReport } from '../run/report.ts'
 import { type Mutant, staleError } from './mutant.ts'
 

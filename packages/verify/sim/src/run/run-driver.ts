@@ -1,6 +1,6 @@
 import { Violation } from '@millrace/history-checker'
 import { drive, type Incarnation, IncarnationEnded, type SimSchedule } from '@millrace/sim-world'
-import { errorStack } from './exits.ts'
+import { errorStack } from './cluster/exits.ts'
 import type { ViolationReport } from './report.ts'
 
 const S = 1_000_000

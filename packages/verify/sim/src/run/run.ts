@@ -3,19 +3,19 @@ import { preloadModules } from '@millrace/server'
 import { heldBackWork } from '../user/held-back.ts'
 import { migrationWorkload } from '../user/moving-topics.ts'
 import { INPUT_TOPIC } from '../workload/groups/offset-committer.ts'
-import { BusyDisksRun } from './busy-disks-run.ts'
-import { drawPlan } from './draw-plan.ts'
-import { KeepUpRun } from './keep-up-run.ts'
-import { OffsetsRun } from './offsets-run.ts'
-import type { Plan } from './plan.ts'
-import { brokerIds } from './real-clients.ts'
+import { BusyDisksRun } from './scenarios/busy-disks-run.ts'
+import { drawPlan } from './plan/draw-plan.ts'
+import { KeepUpRun } from './scenarios/keep-up-run.ts'
+import { OffsetsRun } from './scenarios/offsets-run.ts'
+import type { Plan } from './plan/plan.ts'
+import { brokerIds } from './scenarios/real-clients.ts'
 import type { RunReport } from './report.ts'
-import { RestoresRun } from './restores-run.ts'
-import type { ScenarioName } from './scenarios.ts'
-import { SchedulesRun } from './schedules-run.ts'
+import { RestoresRun } from './scenarios/restores-run.ts'
+import type { ScenarioName } from './scenarios/scenarios.ts'
+import { SchedulesRun } from './scenarios/schedules-run.ts'
 import { Simulation } from './simulation.ts'
-import { tableValues } from './small-limits.ts'
-import { UndeletesRun } from './undeletes-run.ts'
+import { tableValues } from './plan/small-limits.ts'
+import { UndeletesRun } from './scenarios/undeletes-run.ts'
 
 /** Options of a run. */
 export interface RunOptions {
@@ -57,7 +57,7 @@ async function simulationOf(plan: Plan): Promise<Simulation> {
       (_, deps) => new SchedulesRun(schedules, deps),
     )
   if (streams !== undefined) {
-    const { StreamsRun } = await import('./streams-run.ts')
+    const { StreamsRun } = await import('./scenarios/streams-run.ts')
     return new Simulation(
       plan,
       async () => undefined,
@@ -73,7 +73,7 @@ async function simulationOf(plan: Plan): Promise<Simulation> {
   if ((plan.lasting ?? plan.consumers ?? plan.queues ?? plan.tiered) !== undefined)
     return new Simulation(plan, async () => undefined)
   if (plan.hasOperators === true) {
-    const { OperatorsRun } = await import('./operators-run.ts')
+    const { OperatorsRun } = await import('./scenarios/operators-run.ts')
     return new Simulation(plan, null, (_, deps) => new OperatorsRun(plan, deps))
   }
   if (plan.commitsOffsets === true)

@@ -1,7 +1,7 @@
 import { movedTopics, verifyMove } from '@millrace/migration'
-import { READER } from '../run/sim-node.ts'
+import { READER } from '../run/cluster/sim-node.ts'
 import { fail, LOOKED_MS, type Migration } from './migration.ts'
-import type { SourceBehavior } from '../run/migration-plan.ts'
+import type { SourceBehavior } from '../run/scenarios/migration-plan.ts'
 
 const SHORT_SEGMENTS = { 'segment.ms': '400' }
 const COMPACTED = { ...SHORT_SEGMENTS, 'cleanup.policy': 'compact,delete', 'min.cleanable.dirty.ratio': '0' }

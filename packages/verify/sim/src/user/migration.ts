@@ -2,7 +2,7 @@ import type { Draw } from '@millrace/base'
 import { type Client, type NewTopic, type ProducerRecord, text } from '@millrace/client'
 import { Violation } from '@millrace/history-checker'
 import { movedTopics, promote, startMove } from '@millrace/migration'
-import type { MigrationPlan } from '../run/migration-plan.ts'
+import type { MigrationPlan } from '../run/scenarios/migration-plan.ts'
 import type { SimulatedCluster, SimulatedProcess } from './user-workload.ts'
 
 const PARTITIONS = 2

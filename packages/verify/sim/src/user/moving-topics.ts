@@ -2,7 +2,7 @@ import { Draw, ZERO_UUID } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
 import { migrateLiveSource } from './live-source.ts'
 import { fail, LOOKED_MS, Migration, parsePartition } from './migration.ts'
-import { isSourceBehavior, drawMigrationPlan, type Hazard } from '../run/migration-plan.ts'
+import { isSourceBehavior, drawMigrationPlan, type Hazard } from '../run/scenarios/migration-plan.ts'
 import { moveConsumer, moveMember } from './moving-groups.ts'
 import type { SimulatedCluster } from './user-workload.ts'
 

@@ -12,7 +12,7 @@ import {
   withMover,
 } from '@millrace/operations'
 import type { MoveChecks } from '../invariants/move-checks.ts'
-import type { TopicPlan } from '../run/plan.ts'
+import type { TopicPlan } from '../run/plan/plan.ts'
 import type { ClientProcess } from './programs/client-process.ts'
 
 const NO_PROGRESS = { isDue: false, expect() {}, moved() {}, show() {} }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { SeedSearch } from '../../src/planted/seed-search.ts'
-import { deadReport } from '../../src/run/jobs.ts'
+import { deadReport } from '../../src/run/seeds/jobs.ts'
 import type { RunReport } from '../../src/run/report.ts'
 
 const bug = { name: 'a bug', patches: [], edits: [], lines: ['a.ts:3:'] }

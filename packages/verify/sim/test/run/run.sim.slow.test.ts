@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { Action } from '../../src/run/action.ts'
+import type { Action } from '../../src/run/plan/action.ts'
 import { runPlan } from '../../src/run/run.ts'
 import { small } from './small-plan.ts'
 

@@ -1,6 +1,6 @@
-import { FAULTLESS_DISK, FAULTLESS_NETWORK } from '../../src/run/faultless.ts'
-import type { Plan } from '../../src/run/plan.ts'
-import { drawPlan } from '../../src/run/draw-plan.ts'
+import { FAULTLESS_DISK, FAULTLESS_NETWORK } from '../../src/run/plan/faultless.ts'
+import type { Plan } from '../../src/run/plan/plan.ts'
+import { drawPlan } from '../../src/run/plan/draw-plan.ts'
 
 const S = 1_000_000
 

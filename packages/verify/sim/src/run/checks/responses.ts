@@ -1,0 +1,28 @@
+import { checkHistory, checkIncarnations, checkTransactions, type TopicIncarnation } from '@millrace/history-checker'
+import type { Workload } from '../../workload/types.ts'
+import { withoutAcceptedLoss } from './accepted-loss.ts'
+import { withoutDamage } from './found-damage.ts'
+
+/** What has happened in a run that clients cannot know. */
+export interface GroundTruth {
+  /** The times of accepted losses, by `topic-partition`. */
+  readonly losses: ReadonlyMap<string, number>
+  readonly isDamaged: boolean
+  readonly incarnations: readonly TopicIncarnation[]
+}
+
+/** Checks all responses to clients in a run, and throws the first violation. */
+export function checkResponses(
+  { history, ledger, recurring }: Workload,
+  { losses, isDamaged, incarnations }: GroundTruth,
+): void {
+  const [first] = checkHistory(withoutDamage(withoutAcceptedLoss(history, losses), isDamaged))
+  if (first !== undefined) throw first
+  // Losses and damage that no client can notice also change what a transaction has written.
+  if (losses.size > 0 || isDamaged) return
+  if (ledger !== null) checkTransactions(ledger)
+  if (recurring === null) return
+  const isRecurring = ({ name }: TopicIncarnation): boolean => recurring.names.includes(name)
+  const [contradiction] = checkIncarnations(recurring.history, incarnations.filter(isRecurring))
+  if (contradiction !== undefined) throw contradiction
+}

@@ -1,0 +1,53 @@
+import { hostOf } from '../plan/action.ts'
+import { type NodePlan, type Plan, defaultReplication } from '../plan/plan.ts'
+
+/** What operators have changed in the files of all nodes since the start. */
+export interface FileChanges {
+  /** Whether the files name the controllers that were added later. */
+  readonly areComplete: boolean
+  controllerPort(id: number): number
+  /** The value of `log.dirs`; null if it is that of the plan. */
+  logDirs(id: number): string | null
+}
+
+const UNCHANGED: FileChanges = { areComplete: false, controllerPort: () => 9093, logDirs: () => null }
+
+/** The settings of a node, as in its server.properties. With another host it is a copy of that file on another machine. */
+export function formatProperties(
+  plan: Plan,
+  id: number,
+  { changes = UNCHANGED, host = hostOf(id) }: { readonly changes?: FileChanges; readonly host?: string } = {},
+): string {
+  const node = plan.nodes.find((each) => each.id === id) as NodePlan
+  const roles = [...(node.broker ? ['broker'] : []), ...(node.controller ? ['controller'] : [])]
+  const { replicas, minInSync } = defaultReplication(plan.nodes)
+  const listeners = [
+    `CONTROLLER://${host}:${changes.controllerPort(id)}`,
+    ...(node.broker ? [`PLAINTEXT://${host}:9092`] : []),
+  ]
+  const budget = plan.limits?.requestBudgetBytes
+  const settings: Record<string, string> = {
+    'process.roles': roles.join(','),
+    'node.id': String(id),
+    'controller.quorum.voters': plan.nodes
+      .filter((one) => one.controller && (changes.areComplete || (plan.initialVoters?.includes(one.id) ?? true)))
+      .map((voter) => `${voter.id}@${hostOf(voter.id)}:${changes.controllerPort(voter.id)}`)
+      .join(','),
+    listeners: listeners.join(','),
+    'controller.listener.names': 'CONTROLLER',
+    'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
+    'log.dirs': '/data',
+    'default.replication.factor': String(replicas),
+    'min.insync.replicas': String(minInSync),
+    'offsets.topic.replication.factor': String(replicas),
+    'changes.topic.enable': 'false',
+    ...(budget === undefined ? {} : { 'queued.max.request.bytes': String(budget) }),
+    ...(plan.hasOperators === true && { 'broker.rack': `rack-${id % 3}` }),
+    ...plan.properties,
+  }
+  const logDirs = changes.logDirs(id)
+  if (logDirs !== null) settings['log.dirs'] = logDirs
+  return Object.entries(settings)
+    .map(([key, value]) => `${key}=${value}`)
+    .join('\n')
+}

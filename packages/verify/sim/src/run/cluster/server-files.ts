@@ -1,0 +1,64 @@
+import { getOrInsert } from '@millrace/base'
+import { type NodeConfig, readNodeConfig } from '@millrace/server'
+import { hostOf } from '../plan/action.ts'
+import { type FileChanges, formatProperties } from './node-properties.ts'
+import type { Plan } from '../plan/plan.ts'
+
+const FIRST_PORT = 9093
+
+/** The configuration files of all nodes, which operators change. A running node has read its file before. */
+export class ServerFiles implements FileChanges {
+  areComplete = false
+  private readonly plan: Plan
+  private readonly ports = new Map<number, number>()
+  private readonly directories = new Map<number, string>()
+  private readonly configs = new Map<number, NodeConfig>()
+
+  constructor(plan: Plan) {
+    this.plan = plan
+  }
+
+  /** What the node reads if it starts now. */
+  configOf(id: number): NodeConfig {
+    return getOrInsert(this.configs, id, () => this.read(id, hostOf(id)))
+  }
+
+  /** What another machine reads if it has a copy of the file. */
+  copyOf(id: number, host: string): NodeConfig {
+    return this.read(id, host)
+  }
+
+  controllerPort(id: number): number {
+    return this.ports.get(id) ?? FIRST_PORT
+  }
+
+  logDirs(id: number): string | null {
+    return this.directories.get(id) ?? null
+  }
+
+  /** The nodes that the file of a node names as controllers. */
+  namedBy(id: number): readonly number[] {
+    return this.configOf(id).voters.map((voter) => voter.id)
+  }
+
+  /** Gives a controller another address. Files that name it are changed, and name all controllers from now on. */
+  move(id: number): void {
+    if (this.plan.initialVoters?.includes(id) === true) this.areComplete = true
+    this.ports.set(id, this.controllerPort(id) + 10)
+    this.configs.clear()
+  }
+
+  /** Prepends a directory to `log.dirs`. Returns false if there is one already. */
+  addDirectory(id: number): boolean {
+    if (this.directories.has(id)) return false
+    this.directories.set(id, ['/first', ...this.configOf(id).logDirs].join())
+    this.configs.delete(id)
+    return true
+  }
+
+  private read(id: number, host: string): NodeConfig {
+    const { config, problems } = readNodeConfig(formatProperties(this.plan, id, { changes: this, host }), host)
+    if (config === null) throw new Error(problems.map(({ message }) => message).join('\n'))
+    return config
+  }
+}

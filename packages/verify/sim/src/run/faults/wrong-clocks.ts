@@ -1,0 +1,30 @@
+import type { Draw } from '@millrace/base'
+import type { Action } from '../plan/action.ts'
+
+const S = 1_000_000
+const DAY_MS = 86_400_000
+const PERCENT = 25
+
+/** Whether no clock in the plan is ever wrong by a day. */
+export function hasGoodClocks({ acts }: { readonly acts: readonly Action[] }): boolean {
+  return !acts.some((action) => action.kind === 'clock-jump' && Math.abs(action.byMs) >= DAY_MS)
+}
+
+type ClockJump = Action & { readonly kind: 'clock-jump' }
+
+/** An error of days or years. */
+export function drawLargeError(draw: Draw): number {
+  return draw.pick([-1, 1]) * draw.pick([1, 8, 30, 400, 4_000]) * DAY_MS
+}
+
+/** Corrects a wrong clock soon, at once or slowly. A broker whose clock is behind rejects new records until then. */
+export function drawCorrection(draw: Draw, { node, byMs, atUs }: Omit<ClockJump, 'kind'>): ClockJump {
+  const correction = { kind: 'clock-jump', node, byMs: -byMs, atUs: atUs + draw.between(S / 10, 8 * S) } as const
+  return draw.chance(60) ? correction : { ...correction, forUs: draw.between(S, 5 * S) }
+}
+
+/** In some runs machines start with clocks that are wrong by days or years, each in its own way, like those without a battery. */
+export function drawWrongClocks(draw: Draw, nodes: readonly number[]): readonly ClockJump[] {
+  if (!draw.chance(PERCENT)) return []
+  return draw.subset(nodes, 60).map((node) => drawCorrection(draw, { node, byMs: drawLargeError(draw), atUs: 0 }))
+}

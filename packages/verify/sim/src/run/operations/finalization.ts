@@ -1,0 +1,50 @@
+import { Draw, METADATA_LEVEL_FEATURE } from '@millrace/base'
+import { type ClusterImage, NEWEST_LEVEL } from '@millrace/metadata'
+import { UpdateFeaturesApi } from '@millrace/protocol'
+import { SeededRandom } from '@millrace/runtime'
+import { type AdminRequest, adminRequest } from '../../workload/administrator.ts'
+import type { Action } from '../plan/action.ts'
+import type { Plan } from '../plan/plan.ts'
+import { LOG_MESSAGES } from '../checks/rare-paths.ts'
+
+const KILL_PERCENT = 60
+
+/** The cluster writes the formats of Millrace 0.1 at first, and an operator finalizes it while the faults last. */
+export function withFinalization(plan: Plan): Plan {
+  const draw = new Draw(new SeededRandom(`finalization/${plan.seed}`))
+  const finalizesAtUs = Math.floor((plan.horizonUs * draw.between(10, 70)) / 100)
+  return { ...plan, properties: { ...plan.properties, 'finalize.new.cluster': 'false' }, finalizesAtUs }
+}
+
+/** The request of `millrace cluster finalize`, which the operator repeats until it has had its effect. */
+export function finalizeRequest(
+  { finalizesAtUs = Infinity }: Plan,
+  image: ClusterImage,
+  nowUs: number,
+): AdminRequest | null {
+  if (nowUs < finalizesAtUs || image.finalizedLevel !== null) return null
+  const update = {
+    feature: METADATA_LEVEL_FEATURE,
+    maxVersionLevel: NEWEST_LEVEL,
+    allowDowngrade: false,
+    upgradeType: 1,
+  }
+  return adminRequest(UpdateFeaturesApi, { timeoutMs: 5_000, featureUpdates: [update], validateOnly: false })
+}
+
+/** Chooses whether to kill a controller that has decided to finalize, shortly before or after the commit. */
+export class FinalizationKiller {
+  private readonly draw: Draw
+
+  constructor({ seed }: Plan) {
+    this.draw = new Draw(new SeededRandom(`finalization-kills/${seed}`))
+  }
+
+  /** The kill that follows this line of a node's log, with `atUs` counted from now, or null. */
+  after(node: number, line: string): Action | null {
+    const { draw } = this
+    if (LOG_MESSAGES['finalization decided']?.test(line) !== true || !draw.chance(KILL_PERCENT)) return null
+    const atUs = draw.between(0, draw.pick([0, 3_000, 40_000]))
+    return { kind: 'kill', atUs, forUs: draw.around(1_000_000), nodes: [node] }
+  }
+}

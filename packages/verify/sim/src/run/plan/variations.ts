@@ -1,0 +1,189 @@
+import { Draw, LIMIT_TABLE } from '@millrace/base'
+import { SeededRandom } from '@millrace/runtime'
+import { drawStalledConsumers } from '../../workload/consumers/plan.ts'
+import { withLastingFault } from '../scenarios/lasting-plan.ts'
+import { FAULTLESS_DISK, FAULTLESS_NETWORK } from './faultless.ts'
+import { withWrongClocks } from '../scenarios/clocks-plan.ts'
+import { withBusyDisks } from '../scenarios/busy-disks-plan.ts'
+import { withDamagedFiles } from '../faults/damaged-files.ts'
+import { withDiskMoves } from '../operations/disk-moves.ts'
+import { withDividedDecisions } from '../faults/divided-decisions.ts'
+import { withForeignFiles } from '../faults/foreign-files.ts'
+import { withKeepUp } from '../scenarios/keep-up-plan.ts'
+import { withDrawnNames } from '../faults/file-names.ts'
+import type { Plan, TopicPlan } from './plan.ts'
+import { withQueueRaces, withQueues } from '../scenarios/queues-plan.ts'
+import { withConsumers, withMigration, withPrograms } from '../scenarios/real-clients.ts'
+import { withRestores, withSlowBackups } from '../scenarios/restore-plans.ts'
+import { withRestorePoints, withUndeletes } from '../scenarios/restore-points-plan.ts'
+import type { ScenarioName } from '../scenarios/scenarios.ts'
+import { withSchedules } from '../scenarios/schedules-plan.ts'
+import { withStreams } from '../scenarios/streams-plan.ts'
+import { withTierHandovers, withTiers } from '../scenarios/tiered-plan.ts'
+import { withFinalization } from '../operations/finalization.ts'
+
+type Variation = (plan: Plan) => Plan
+
+const S = 1_000_000
+
+/** What is added to some of the random plans, and to how many of 100. */
+const OF_RANDOM_PLANS: readonly (readonly [percent: number, Variation])[] = [
+  [30, withDrawnNames],
+  [30, withForeignFiles],
+  [50, withSlowBackups],
+  [10, (plan) => withTopics(plan, { isUnclean: true })],
+  [20, withDividedDecisions],
+  [25, withBalancer],
+  [40, withFinalization],
+]
+
+/** What half of the plans of `disks` combine their moves with. */
+const DISK_BASES: readonly Variation[] = [
+  withTiers,
+  withLargeAppends,
+  (plan) => onSystem(plan, 'windows'),
+  (plan) => withDividedDecisions(withDrawnNames(until(plan, 25 * S))),
+]
+
+/** What scenarios change besides the faults. */
+const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
+  migration: withMigration,
+  'real-clients': withPrograms,
+  consumers: withConsumers,
+  'stalled-consumers': (plan) => withConsumers(plan, drawStalledConsumers),
+  'keep-up': (plan) => withKeepUp(withoutFaultsAndClients(plan)),
+  operators: withOperators,
+  queues: withQueues,
+  'queue-races': (plan) => withQueueRaces(withoutFaultsAndClients(plan)),
+  tiered: withTiers,
+  'tier-handovers': withTierHandovers,
+  restores: withRestorePoints,
+  undeletes: withUndeletes,
+  clocks: withWrongClocks,
+  schedules: withSchedules,
+  streams: (plan) => withStreams(withoutFaultsAndClients(plan)),
+  'lasting-fault': withLastingFault,
+  'odd-names': (plan) => withForeignFiles(withDrawnNames(until(plan, 20 * S))),
+  'new-topics': withNewTopics,
+  // With three replicas on three nodes, the controllers would lose their majority before a partition loses its ISR.
+  'unclean-elections': (plan) =>
+    withTopics(until(plan, 20 * S), { isUnclean: true, partitions: 3, replicas: 2, minInSync: 1 }),
+  'divided-decisions': (plan) => withDividedDecisions(withTopics(until(plan, 25 * S), { partitions: 4 })),
+  // With one replica, no decision about another broker makes the elections that an interrupted unfencing has left.
+  'interrupted-elections': (plan) =>
+    withDividedDecisions(withTopics(until(plan, 15 * S), { partitions: 24, replicas: 1, minInSync: 1 })),
+  finalization: (plan) => withFinalization(plan.seed % 3 === 0 ? withTiers(plan) : withBalancer(until(plan, 25 * S))),
+  'large-appends': withLargeAppends,
+  disks: (plan) => withDiskMoves(DISK_BASES[plan.seed % 8]?.(plan) ?? until(plan, 30 * S)),
+  macos: (plan) => onSystem(plan, 'macos'),
+  windows: (plan) => onSystem(plan, 'windows'),
+  'damaged-files': withDamagedFiles,
+  'restored-backups': (plan) => withRestores(withTopics(plan, { replicas: 3, minInSync: 2 })),
+  'busy-disks': withBusyDisks,
+  'held-back': (plan) => ({ ...withoutFaultsAndClients(plan), holdsBack: true }),
+  offsets: (plan) => ({
+    ...withoutFaultsAndClients(plan),
+    properties: { ...plan.properties, 'flush.mode': 'fsync', 'transaction.state.log.num.partitions': '2' },
+    commitsOffsets: true,
+  }),
+}
+
+/** The seeds of the scenario `mixed` cycle through these; undefined is a random plan. Their number is odd, so that all lasting faults get their turn. */
+const MIXED: readonly (ScenarioName | undefined)[] = [
+  ...Array.from({ length: 8 }, () => undefined),
+  'interrupted-elections',
+  'large-appends',
+  ...Array.from({ length: 7 }, () => 'lasting-fault' as const),
+  'real-clients',
+  'real-clients',
+  'odd-names',
+  'new-topics',
+  'unclean-elections',
+  'restored-backups',
+  'damaged-files',
+  'held-back',
+]
+
+export function scenarioOfMixed(seed: number): ScenarioName | undefined {
+  return MIXED[seed % MIXED.length]
+}
+
+/** Completes a plan. Each variation has random numbers of its own, so a new one leaves the rest of the plan as it is. */
+export function applyVariations(plan: Plan, scenario?: ScenarioName): Plan {
+  if (scenario !== undefined) return OF_SCENARIOS[scenario]?.(plan) ?? plan
+  const draw = new Draw(new SeededRandom(`variations/${plan.seed}`))
+  return OF_RANDOM_PLANS.reduce((before, [percent, vary]) => (draw.chance(percent) ? vary(before) : before), plan)
+}
+
+/**
+ * Topics are created one after the other, before the faults begin. Disks are so slow that producers know a leader before it has its log, and links so slow
+ * that they send several batches until the first response arrives.
+ */
+function withNewTopics(plan: Plan): Plan {
+  const first = plan.clients.topics[0] as TopicPlan
+  const topics = Array.from({ length: 8 }, (_, at) => ({ ...first, name: `topic-${at + 1}`, partitions: 3 }))
+  return {
+    ...until({ ...plan, acts: plan.acts.map((action) => ({ ...action, atUs: action.atUs + 5 * S })) }, 10 * S),
+    clients: { ...plan.clients, topics },
+    network: { ...FAULTLESS_NETWORK, delayMinUs: 20_000, delayMeanUs: 5_000 },
+    disk: { ...FAULTLESS_DISK, delayMinUs: 10_000, delayMeanUs: 30_000 },
+  }
+}
+
+/** About half of the appends count as large. Checkpoints are frequent, because a new or truncated log needs one before its appends skip the journal. */
+function withLargeAppends(plan: Plan): Plan {
+  const draw = new Draw(new SeededRandom(`large-appends/${plan.seed}`))
+  const rates = { ...plan.clients.rates, thinkMeanUs: 40_000, batchRecords: 3, paddedPercent: 30, paddedBytes: 1_000 }
+  return {
+    ...until(plan, 25 * S),
+    clients: { ...plan.clients, rates },
+    properties: { ...plan.properties, 'flush.mode': 'fsync', 'log.roll.ms': String(draw.pick([2_000, 604_800_000])) },
+    limits: {
+      largeAppendBytes: draw.between(150, 500),
+      journalQuietUs: S,
+      journalCheckpointUs: draw.between(1, 3) * S,
+    },
+  }
+}
+
+/** Clients only write and read, so that every move is an operator's. */
+function withOperators(plan: Plan): Plan {
+  const { topics } = withTopics(plan, { partitions: 3 }).clients
+  const clients = { count: 2, topics, rates: { thinkMeanUs: 200_000, adminMeanUs: 0, groups: 0 } }
+  // With a small budget no response has room for the settings of several topics.
+  const limits = { responseBudgetBytes: LIMIT_TABLE.responseBudgetBytes.value }
+  return { ...until(plan, 25 * S), clients, limits, disk: FAULTLESS_DISK, hasOperators: true }
+}
+
+/** The balancer reacts within the length of a fault, so that it starts and cancels moves while nodes fail. */
+function withBalancer(plan: Plan): Plan {
+  const draw = new Draw(new SeededRandom(`balancer/${plan.seed}`))
+  const properties = {
+    ...plan.properties,
+    'auto.balance.enable': 'true',
+    'auto.balance.delay.ms': String(draw.pick([0, 1_000, 3_000])),
+    'auto.balance.replace.after.ms': String(draw.pick([0, 2_000, 8_000])),
+    'auto.balance.max.moves': String(draw.pick([1, 3, 10])),
+    'auto.balance.bytes.per.second': String(draw.pick([200_000, 33_554_432])),
+  }
+  return { ...plan, properties }
+}
+
+/** The disks simulate another operating system, which is case-insensitive. Nodes sync, so that the power can be cut. */
+function onSystem(plan: Plan, system: NonNullable<Plan['system']>): Plan {
+  const properties = { ...plan.properties, 'flush.mode': 'fsync' }
+  return { ...withDrawnNames(until(plan, 25 * S)), properties, system, ignoresCase: true }
+}
+
+function withoutFaultsAndClients(plan: Plan): Plan {
+  return { ...until(plan, 0), network: FAULTLESS_NETWORK, disk: FAULTLESS_DISK, clients: { count: 0, topics: [] } }
+}
+
+function withTopics(plan: Plan, changes: Partial<TopicPlan>): Plan {
+  const topics = plan.clients.topics.map((topic) => ({ ...topic, ...changes }))
+  return { ...plan, clients: { ...plan.clients, topics } }
+}
+
+function until(plan: Plan, horizonUs: number): Plan {
+  return { ...plan, horizonUs, acts: plan.acts.filter(({ atUs }) => atUs < horizonUs), lost: [] }
+}

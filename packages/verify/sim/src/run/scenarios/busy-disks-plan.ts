@@ -1,0 +1,31 @@
+import { Draw } from '@millrace/base'
+import { SeededRandom } from '@millrace/runtime'
+import { drawBusyDisks, MIB } from '../../workload/busy-disks/plan.ts'
+import { FAULTLESS_DISK, FAULTLESS_NETWORK } from '../plan/faultless.ts'
+import type { Plan } from '../plan/plan.ts'
+
+/** Returns a plan without faults and with the sizes of production, except that old records must come from the disk. */
+export function withBusyDisks({ seed, nodes }: Plan): Plan {
+  const busyDisks = drawBusyDisks(new Draw(new SeededRandom(`busy-disks/${seed}`)), seed)
+  return {
+    seed,
+    nodes,
+    properties: {
+      'log.dirs': busyDisks.neighbors.includes('disk-move') ? '/data,/more' : '/data',
+      'min.insync.replicas': '1',
+      'log.dir.min.free.bytes': String(MIB),
+      'log.segment.delete.delay.ms': '0',
+      // Compaction begins when a topic gets a ratio of its own.
+      'log.cleaner.min.cleanable.ratio': '1',
+      'log.cleaner.backoff.ms': '200',
+    },
+    clients: { count: 0, topics: [] },
+    network: FAULTLESS_NETWORK,
+    disk: FAULTLESS_DISK,
+    limits: { tailCacheBytes: 4 * MIB },
+    horizonUs: 0,
+    acts: [],
+    lost: [],
+    busyDisks,
+  }
+}

@@ -1,0 +1,81 @@
+import { Draw } from '@millrace/base'
+import { SeededRandom } from '@millrace/runtime'
+import { FAULTLESS_DISK, FAULTLESS_NETWORK } from '../plan/faultless.ts'
+import { type Plan, type LastingKind, type LastingPlan, NODE_FAULTS, LOG_FAULTS } from '../plan/plan.ts'
+
+/** Seeds cycle through these. */
+const CASES: readonly Pick<LastingPlan, 'kind' | 'isActive'>[] = [
+  ...NODE_FAULTS.flatMap((kind) => [true, false].map((isActive) => ({ kind, isActive }))),
+  ...LOG_FAULTS.map((kind) => ({ kind, isActive: false })),
+]
+
+/** A node does not use a disk again that has returned errors. */
+const NEEDS_RESTART: readonly LastingKind[] = ['syncs-fail', 'last-disk-fails']
+
+const CUTS_FROM_ALL: readonly LastingKind[] = ['cut-from-nodes', 'hears-no-node', 'reaches-no-node']
+
+/** The topic whose records are all checked. Each partition has three replicas and needs two, so one faulty node leaves enough. */
+export const ORDERS = { name: 'orders', partitions: 6, replicas: 3, minInSync: 2 } as const
+
+/** Every second isolation of a broker spares its link to the controller. Such a plan needs controllers that are not brokers. */
+export function isControllerSpared(seed: number): boolean {
+  const { kind, isActive } = CASES[seed % CASES.length] as LastingPlan
+  return CUTS_FROM_ALL.includes(kind) && !isActive && Math.floor(seed / CASES.length) % 2 === 1
+}
+
+/** Turns a plan into one whose only fault is a lasting one. */
+export function withLastingFault(plan: Plan): Plan {
+  const draw = new Draw(new SeededRandom(`lasting/${plan.seed}`))
+  const { kind, isActive } = CASES[plan.seed % CASES.length] as LastingPlan
+  const lasting = {
+    kind,
+    isActive,
+    isCold: kind === 'bad-sector' || kind === 'shortened-file' || (!isActive && draw.chance(20)),
+    isBusy: draw.chance(15),
+    isKnown: draw.chance(50),
+    restarts: NEEDS_RESTART.includes(kind) || draw.chance(30),
+    sparesController: isControllerSpared(plan.seed),
+  }
+  const properties = {
+    ...plan.properties,
+    'flush.mode': 'fsync',
+    'log.roll.ms': '604800000',
+    // Only topics with a ratio of their own are compacted.
+    'log.cleaner.enable': 'true',
+    'log.cleaner.min.cleanable.ratio': '1',
+    'log.cleaner.backoff.ms': '2000',
+    'metadata.log.max.record.bytes.between.snapshots': '1000',
+    'leader.imbalance.check.interval.seconds': '3',
+    // A rebalance takes some writes of the coordinator, whose disk may be very slow.
+    'group.consumer.session.timeout.ms': '5000',
+    'offsets.topic.num.partitions': '3',
+    'transaction.state.log.num.partitions': '3',
+    'transaction.state.log.replication.factor': '3',
+    'transaction.state.log.min.isr': '2',
+    ...(/^(first|last)-disk/.test(kind) ? { 'log.dirs': '/data,/more' } : {}),
+  }
+  return {
+    ...plan,
+    network: FAULTLESS_NETWORK,
+    disk: FAULTLESS_DISK,
+    horizonUs: 0,
+    acts: [],
+    lost: [],
+    clients: { count: 0, topics: [ORDERS] },
+    properties,
+    lasting,
+  }
+}
+
+/** Describes the fault in one line. */
+export function describeLasting(plan: LastingPlan): string {
+  const { kind, isActive, isCold, isBusy, isKnown, restarts, sparesController } = plan
+  return [
+    `lasting ${kind} of ${isActive ? 'the active controller' : 'a broker'}`,
+    ...(sparesController ? ['except for its link to the controller'] : []),
+    ...(isCold ? ['with cold caches'] : []),
+    ...(isBusy ? ['under steady load'] : []),
+    ...(isKnown ? ['first in the bootstrap list'] : []),
+    `repaired ${restarts ? 'with' : 'without'} a restart`,
+  ].join(', ')
+}

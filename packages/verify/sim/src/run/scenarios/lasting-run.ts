@@ -1,0 +1,150 @@
+import { Draw } from '@millrace/base'
+import type { Network } from '@millrace/sim-world'
+import type { SimEnv } from '../../workload/client.ts'
+import type { Workload } from '../../workload/types.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { activeController, whyNotConverged } from '../checks/convergence.ts'
+import type { RunDriver } from '../run-driver.ts'
+import type { SimNode } from '../cluster/sim-node.ts'
+import type { Trace } from '../trace.ts'
+import { LastingFault } from '../faults/lasting-fault.ts'
+import { watchHousekeeping } from '../checks/housekeeping.ts'
+import type { LastingPlan } from '../plan/plan.ts'
+import { ORDERS, describeLasting } from './lasting-plan.ts'
+import { LastingPrograms, STEADY_MS } from './lasting-programs.ts'
+
+const S = 1_000_000
+/** The timeout for each step. It is six times the longest timeout of the nodes. */
+const BOUND_US = 60 * S
+/**
+ * A broker whose link always returns within its session timeout is never fenced, and so keeps its partitions. They
+ * make progress only while the link is up, which is a quarter of the time.
+ */
+const FLAPPING_BOUND_US = 4 * BOUND_US
+/** The fault has had its effect after this time, so what succeeds later is not luck. */
+const ONSET_US = 2 * S
+
+export interface LastingDeps {
+  readonly plan: LastingPlan
+  readonly env: SimEnv & { readonly network: Network }
+  readonly cluster: Cluster
+  readonly driver: RunDriver
+  readonly workload: Workload
+  readonly trace: Trace
+}
+
+/**
+ * Makes one node faulty, and leaves it so. The others must serve clients, continue retention, compaction and snapshots, and then serve clients again,
+ * because the cluster may have given work back to the faulty node. Only then is the node repaired. It must take its partitions back, and have their records.
+ */
+export class LastingRun {
+  private readonly deps: LastingDeps
+  private readonly draw: Draw
+  private readonly brokers: readonly SimNode[]
+  private readonly programs: LastingPrograms
+  private fault: LastingFault | null = null
+
+  constructor(deps: LastingDeps) {
+    this.deps = deps
+    this.draw = new Draw(deps.env.random.fork('fault'))
+    this.brokers = deps.cluster.nodes.filter(({ machine }) => machine.config.broker)
+    this.programs = new LastingPrograms({ ...deps, brokers: this.brokers })
+  }
+
+  /** Whether the fault is a reason for this node to stop itself. */
+  mayEnd(node: SimNode): boolean {
+    return this.fault?.mayEnd(node) === true
+  }
+
+  async run(): Promise<void> {
+    const { plan, driver, trace } = this.deps
+    const fault = (this.fault = await this.prepare())
+    const others = this.brokers.filter((node) => node !== fault.victim)
+    const all = [...this.brokers.filter((node) => node === fault.victim), ...others]
+    await this.act(() => this.programs.startOld(all, plan), this.draw.between(S, 2 * S))
+    trace.add('nemesis', `node ${fault.victim.id}: ${describeLasting(plan)}`)
+    await this.act(() => fault.inject(), ONSET_US)
+    await this.round('lasting-liveness', plan.isKnown ? all : others)
+    // The first pass after the deletion of a key keeps its tombstone, and the second one may remove it.
+    for (let pass = 0; pass < 2; pass++) await this.wait('lasting-housekeeping', watchHousekeeping(fault.healthy))
+    await this.round('lasting-liveness', plan.isKnown ? all : others)
+    trace.add('nemesis', `node ${fault.victim.id} is repaired`)
+    await this.act(() => fault.repair(), S)
+    await this.wait('takes-jobs-back', () => this.unbalanced())
+    await this.round('liveness', all)
+    await this.act(() => this.programs.stop())
+    await this.act(() => this.programs.readAll((violation) => driver.fail(violation)))
+    await this.wait('final-reads-come-to-an-end', () => this.programs.missing)
+  }
+
+  /** Writes the first records, and chooses the node. */
+  private async prepare(): Promise<LastingFault> {
+    const { plan, env, cluster, driver } = this.deps
+    await this.wait('liveness', () => this.unbalanced())
+    await this.act(() => this.programs.prepare())
+    await this.wait('liveness', () => this.programs.missing ?? this.unbalanced())
+    const victim = this.choose()
+    if (plan.isCold) {
+      await this.act(() => cluster.stop(victim.id, S / 2), S)
+      await this.wait('liveness', () => this.unbalanced())
+    }
+    if (plan.isBusy)
+      for (const { machine } of this.brokers)
+        machine.storage.setPersistentFault({ affects: (path) => path.includes('journal'), extraUs: 1_500 * STEADY_MS })
+    return new LastingFault({ plan, cluster, network: env.network, driver, draw: this.draw }, victim, this.active())
+  }
+
+  private choose(): SimNode {
+    const { cluster, plan } = this.deps
+    const active = this.active()
+    if (plan.isActive && active !== undefined) return active
+    return this.draw.pick(cluster.nodes.filter((node) => node !== active && this.brokers.includes(node)))
+  }
+
+  private active(): SimNode | undefined {
+    const { nodes } = this.deps.cluster
+    const active = activeController(nodes)
+    return nodes.find(({ running }) => active !== null && running?.controller === active)
+  }
+
+  /** Describes why the cluster has not recovered, or which preferred leader does not lead. */
+  private unbalanced(): string | null {
+    const { nodes } = this.deps.cluster
+    const topics = [...(activeController(nodes)?.image.topics.values() ?? [])]
+    const astray = topics.flatMap(({ partitions }) => partitions).find(({ leader, replicas }) => leader !== replicas[0])
+    const why = astray && `broker ${astray.replicas[0]} does not lead ${astray.topic}-${astray.partition}`
+    return whyNotConverged(nodes, []) ?? why ?? null
+  }
+
+  private async round(invariant: string, bootstrap: readonly SimNode[]): Promise<void> {
+    const { env, trace } = this.deps
+    const sinceUs = env.schedule.nowUs
+    await this.act(() => this.programs.beginRound(bootstrap))
+    await this.wait(invariant, () => this.programs.missing)
+    trace.add('programs', `the round took ${(env.schedule.nowUs - sinceUs) / S} s`)
+  }
+
+  /** Runs `work` as an event, and lets some time pass. */
+  private act(work: () => unknown, forUs = 1): Promise<void> {
+    const { driver, env } = this.deps
+    driver.after(0, work)
+    return driver.drive(env.schedule.nowUs + forUs)
+  }
+
+  private wait(invariant: string, missing: () => string | null): Promise<void> {
+    const why = (): string | null => {
+      const what = missing()
+      return what === null ? null : `${this.describe()}\n${what}`
+    }
+    const isFlapping = invariant === 'lasting-liveness' && this.deps.plan.kind === 'link-flaps'
+    return this.deps.driver.waitUntil(invariant, why, isFlapping ? FLAPPING_BOUND_US : BOUND_US)
+  }
+
+  /** The fault, and what the controller knows. */
+  private describe(): string {
+    const active = this.active()
+    const partitions = active?.running?.controller?.image.topicByName(ORDERS.name)?.partitions ?? []
+    const states = partitions.map(({ leader, isr }) => `${leader}/${isr.join('')}`).join(' ')
+    return `node ${this.fault?.victim.id ?? 'none'}: ${describeLasting(this.deps.plan)}\nactive controller: ${active?.id ?? 'none'}; leader/ISR: ${states}`
+  }
+}

@@ -1,0 +1,79 @@
+import { Draw } from '@millrace/base'
+import { SeededRandom } from '@millrace/runtime'
+import type { Action } from '../plan/action.ts'
+import { FAULTLESS_DISK } from '../plan/faultless.ts'
+import type { Plan } from '../plan/plan.ts'
+
+const S = 1_000_000
+const RESTORE_US = 10 * S
+
+/** Lets the backups of a plan be made file by file, while their nodes run. */
+export function withSlowBackups(plan: Plan): Plan {
+  const draw = new Draw(new SeededRandom(`backups/${plan.seed}`))
+  const slow = (action: Action): Action =>
+    action.kind === 'restore'
+      ? { ...action, copyUs: draw.between(0, Math.min(2 * S, Math.floor(action.ageUs / 2))) }
+      : action
+  return { ...plan, acts: plan.acts.map(slow) }
+}
+
+/** Turns a plan into one whose only fault is that nodes are restored from such backups. */
+export function withRestores(plan: Plan): Plan {
+  const draw = new Draw(new SeededRandom(`restores/${plan.seed}`))
+  const brokers = plan.nodes.filter(({ controller }) => !controller).map(({ id }) => id)
+  const { id: node } = draw.pick(plan.nodes)
+  const faults =
+    brokers.length > 0
+      ? { acts: allButOne(draw, brokers) }
+      : draw.chance(30)
+        ? firstController(draw)
+        : { acts: [restart(node, 0), restore(draw, node)] }
+  const properties = { ...plan.properties, 'flush.mode': 'fsync' }
+  const acts = faults.acts.toSorted((a, b) => a.atUs - b.atUs)
+  return withSlowBackups({
+    ...plan,
+    ...faults,
+    acts,
+    properties,
+    disk: FAULTLESS_DISK,
+    horizonUs: RESTORE_US + 7 * S,
+    lost: [],
+  })
+}
+
+/** All brokers go down. One keeps its disk, and they start in any order. */
+function allButOne(draw: Draw, brokers: readonly number[]): Action[] {
+  const intact = draw.pick(brokers)
+  const others = brokers.filter((id) => id !== intact)
+  // The controller notices a power cut late. So the intact broker leaves the ISR first, and no replica is known to be complete after the restores.
+  const cut: Action[] = draw.chance(75)
+    ? [{ kind: 'power-cut', atUs: RESTORE_US - 1, forUs: S / 2, nodes: others }]
+    : []
+  return [
+    { kind: 'kill', atUs: RESTORE_US - 1, forUs: draw.between(S / 2, 6 * S), nodes: [intact] },
+    ...cut,
+    ...others.map(restart),
+    ...others.map((node): Action => ({ ...restore(draw, node), intact })),
+  ]
+}
+
+/** A cluster of three has grown from one controller, whose backup is from the time when it was alone. */
+function firstController(draw: Draw): Pick<Plan, 'acts' | 'initialVoters'> {
+  const alone: Action = { kind: 'kill', atUs: 0, forUs: 5 * S, nodes: [2, 3] }
+  return { initialVoters: [1], acts: [alone, restart(1, 1), { ...restore(draw, 1), ageUs: RESTORE_US - S }] }
+}
+
+/** A node that shuts down cleanly increments its directory stamps. Only then can the controller detect that a backup is older. */
+function restart(node: number, turn: number): Action {
+  return { kind: 'stop', atUs: 5 * S + turn * 1_500_000, forUs: S / 5, node }
+}
+
+function restore(draw: Draw, node: number): Action & { readonly kind: 'restore' } {
+  return {
+    kind: 'restore',
+    atUs: RESTORE_US,
+    forUs: draw.between(S / 2, 6 * S),
+    node,
+    ageUs: draw.between(7 * S, 8 * S),
+  }
+}

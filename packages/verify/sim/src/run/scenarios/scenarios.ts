@@ -1,0 +1,327 @@
+import type { Draw } from '@millrace/base'
+import { type Action, hostOf } from '../plan/action.ts'
+import { PROGRAM_HOSTS } from '../../workload/programs/plan.ts'
+import { drawCorrection, drawLargeError } from '../faults/wrong-clocks.ts'
+
+const S = 1_000_000
+
+/** A sequence of faults that has broken other systems, with random times and nodes. Without a name any of them. */
+export function drawScenario(draw: Draw, nodes: readonly number[], atUs: number, name?: ScenarioName): Action[] {
+  return (name === undefined ? draw.pick(Object.values(FAULTS)) : SCENARIOS[name])(draw, nodes, atUs)
+}
+
+/** A rolling restart: one node after the other is stopped or killed, and comes back. */
+function rollingRestart(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
+  const kind = draw.pick(['stop', 'stop', 'kill'] as const)
+  const gapUs = draw.between(1, 4) * S
+  return nodes.map((node, at) => {
+    const when = { atUs: atUs + at * gapUs, forUs: draw.around(S / 2) }
+    return kind === 'stop' ? { kind, ...when, node } : { kind, ...when, nodes: [node] }
+  })
+}
+
+/** Failovers that follow each other faster than followers catch up (KIP-279). */
+function rapidFailovers(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
+  const gapUs = draw.pick([100_000, 400_000, S])
+  return Array.from({ length: draw.between(3, 8) }, (_, at) => ({
+    kind: draw.pick(['kill', 'pause'] as const),
+    atUs: atUs + at * gapUs,
+    forUs: draw.around(gapUs),
+    nodes: [draw.pick(nodes)],
+  }))
+}
+
+/** All machines lose their power at once, perhaps twice. */
+function powerCutOfAll(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
+  const once: Action = { kind: 'power-cut', atUs, forUs: draw.between(S / 10, 2 * S), nodes }
+  return draw.chance(50) ? [once] : [once, { ...once, atUs: atUs + once.forUs + draw.between(0, 2 * S) }]
+}
+
+/** One node is paused while records are written. Then another one loses its power, the rest is paused, and the first two must continue alone. This lost data in NATS. */
+function pausesInTurn(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
+  const first = draw.pick(nodes)
+  const others = nodes.filter((node) => node !== first)
+  if (others.length === 0) return []
+  const second = draw.pick(others)
+  const rest = others.filter((node) => node !== second)
+  const acts: Action[] = [
+    { kind: 'pause', atUs, forUs: 5 * S, nodes: [first] },
+    { kind: 'power-cut', atUs: atUs + 4 * S, forUs: S, nodes: [second] },
+  ]
+  return rest.length === 0 ? acts : [...acts, { kind: 'pause', atUs: atUs + 4_500_000, forUs: 6 * S, nodes: rest }]
+}
+
+/** A network partition in one direction, then in the other. */
+function oneWayPartitions(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
+  const hosts = nodes.map(hostOf)
+  const one = draw.pick(hosts)
+  const rest = hosts.filter((host) => host !== one)
+  const forUs = draw.between(S, 5 * S)
+  const [first, second] = draw.chance(50) ? [[one], rest] : [rest, [one]]
+  return [
+    { kind: 'cut', atUs, forUs, from: first, to: second, bothWays: false },
+    { kind: 'cut', atUs: atUs + forUs, forUs, from: second, to: first, bothWays: false },
+  ]
+}
+
+/** A node crashes repeatedly, mostly during its recovery. */
+function crashLoop(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
+  const node = draw.pick(nodes)
+  const kind = draw.pick(['kill', 'power-cut'] as const)
+  return Array.from({ length: draw.between(3, 6) }, (_, at) => ({
+    kind,
+    atUs: atUs + at * draw.between(S / 5, S),
+    forUs: draw.between(10_000, S / 5),
+    nodes: [node],
+  }))
+}
+
+/** One node after the other is separated from the rest but not from the clients, faster than elections end. Old leaders come back with uncommitted entries (figure 8 of the Raft paper). */
+function isolatedLeaders(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
+  const hosts = nodes.map(hostOf)
+  const gapUs = draw.pick([S, 2 * S, 4 * S])
+  return Array.from({ length: draw.between(3, 6) }, (_, at): Action => {
+    const one = draw.pick(hosts)
+    const forUs = draw.between(gapUs, 2 * gapUs)
+    const to = hosts.filter((host) => host !== one)
+    return { kind: 'cut', atUs: atUs + at * gapUs, forUs, from: [one], to, bothWays: draw.chance(75) }
+  })
+}
+
+/** Syncs fail, and the restarted process reads pages from the cache that are not on disk. Then the power fails ("Can Applications Recover from fsync Failures?", ATC '20). */
+function failedSyncs(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
+  const node = draw.pick(nodes)
+  const failures = Array.from({ length: 3 }, (_, at): Action => ({
+    kind: 'io-error',
+    atUs: atUs + at * 300_000,
+    node,
+    operation: 'sync',
+    code: 'EIO',
+  }))
+  const cutUs = atUs + draw.between(3 * S, 6 * S)
+  return [...failures, { kind: 'power-cut', atUs: cutUs, forUs: draw.around(S), nodes: [node] }]
+}
+
+/** A node loses its power and comes back while it is separated from one other node (KIP-903). */
+function restartInPartition(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
+  const node = draw.pick(nodes)
+  const others = nodes.filter((other) => other !== node)
+  if (others.length === 0) return []
+  const from = [hostOf(node)]
+  const to = [hostOf(draw.pick(others))]
+  return [
+    { kind: 'cut', atUs, forUs: draw.between(3 * S, 8 * S), from, to, bothWays: draw.chance(50) },
+    { kind: 'power-cut', atUs: atUs + draw.between(0, S), forUs: draw.around(S / 2), nodes: [node] },
+  ]
+}
+
+/** A full disk leaves two replicas in sync. One of them is restored from a backup, and the other one dies, so that only the outdated replica could lead. */
+function restoredReplica(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
+  const node = draw.pick(nodes)
+  const [full, last] = nodes.filter((other) => other !== node).sort(() => (draw.chance(50) ? 1 : -1))
+  if (full === undefined || last === undefined) return []
+  const restoreUs = atUs + draw.between(3 * S, 5 * S)
+  return [
+    { kind: 'disk-full', atUs, forUs: restoreUs + 6 * S - atUs, node: full },
+    { kind: 'restore', atUs: restoreUs, forUs: S, node, ageUs: restoreUs - atUs + draw.between(0, S) },
+    { kind: 'kill', atUs: restoreUs + S / 2, forUs: draw.between(4 * S, 6 * S), nodes: [last] },
+  ]
+}
+
+/** The clock of a machine is wrong by days or years. Meanwhile its node may start again. */
+function wrongClock(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
+  const node = draw.pick(nodes)
+  const jump = { kind: 'clock-jump', atUs, node, byMs: drawLargeError(draw) } as const
+  const restart: Action = { kind: 'kill', atUs: atUs + draw.between(0, S), forUs: draw.around(S / 2), nodes: [node] }
+  return [jump, ...(draw.chance(70) ? [restart] : []), drawCorrection(draw, jump)]
+}
+
+/** Clients delete topics and create others with their names all the time (`BUSY_CLIENTS`), while disks are slow and controllers and coordinators move. */
+function busyTopics(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
+  const slow = nodes.map((node): Action => {
+    return { kind: 'slow-disk', atUs: atUs + draw.between(0, 6 * S), forUs: draw.between(S, 5 * S), node }
+  })
+  return [...slow, ...draw.pick([rollingRestart, isolatedLeaders])(draw, nodes, atUs + draw.between(0, 3 * S))]
+}
+
+/**
+ * Routine operations (`operations.ts`), while nodes fail now and then. The first controller, whose file was the first, is chosen often. Its disk may
+ * be replaced right after the cluster was created.
+ */
+function operations(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
+  const anyNode = (): number => (draw.chance(35) ? (nodes[0] as number) : draw.pick(nodes))
+  const acts: Action[] = []
+  if (atUs === 0 && draw.chance(50))
+    acts.push({ kind: 'wipe', atUs: draw.between(S / 10, 2 * S), forUs: draw.between(S / 10, S), node: anyNode() })
+  for (let at = atUs + draw.between(2 * S, 4 * S); at < atUs + 12 * S; at += draw.between(S, 5 * S)) {
+    acts.push(drawOperation(draw, nodes, { atUs: at, node: anyNode() }))
+    if (draw.chance(40))
+      acts.push({
+        kind: draw.pick(['kill', 'power-cut', 'pause']),
+        atUs: at + draw.between(0, 3 * S),
+        forUs: draw.around(S),
+        nodes: [anyNode()],
+      })
+  }
+  return acts
+}
+
+/** Something that an operator does, with random details. */
+export function drawOperation(
+  draw: Draw,
+  nodes: readonly number[],
+  on: { readonly atUs: number; readonly node: number },
+): Action {
+  const { atUs, node } = on
+  const lasting = { atUs, forUs: draw.between(S / 2, 6 * S) }
+  const kind = draw.weighted({
+    wipe: 4,
+    unmount: 3,
+    'second-node': 4,
+    'new-address': 3,
+    'new-folder': 1,
+    'remove-vote': 3,
+    'remove-broker': 3,
+  })
+  switch (kind) {
+    case 'unmount':
+      return { kind, ...lasting, node, directory: draw.between(0, 2) }
+    case 'second-node':
+      return { kind, ...lasting, node, disk: draw.pick(['empty', 'copy']) }
+    case 'new-address':
+      return { kind, atUs, forUs: draw.around(S / 2), nodes: draw.chance(50) ? nodes : [node] }
+    case 'new-folder':
+    case 'wipe':
+      return { kind, atUs, forUs: draw.around(S / 2), node }
+    case 'remove-broker':
+      return { kind, atUs, forUs: draw.between(4 * S, 15 * S), node }
+    default:
+      return { kind, ...lasting, node }
+  }
+}
+
+/** Faults of any kind that the real client notices, also on its way to the brokers. */
+function realClients(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
+  const node = draw.pick(nodes)
+  const forUs = draw.between(S, 8 * S)
+  const kind = draw.weighted({ none: 20, known: 35, cut: 20, 'slow-disk': 10, 'disk-full': 15 })
+  switch (kind) {
+    case 'none':
+      return []
+    case 'cut':
+      return [{ kind, atUs, forUs, from: PROGRAM_HOSTS, to: [hostOf(node)], bothWays: draw.chance(70) }]
+    case 'slow-disk':
+    case 'disk-full':
+      return [{ kind, atUs, forUs, node }]
+    default:
+      return draw.pick([rollingRestart, rapidFailovers, pausesInTurn, oneWayPartitions, crashLoop, isolatedLeaders])(
+        draw,
+        nodes,
+        atUs,
+      )
+  }
+}
+
+/** Nodes start again, and look at what is in their log directories. */
+function restarts(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
+  return draw.pick([rollingRestart, powerCutOfAll])(draw, nodes, atUs + 3 * S)
+}
+
+/** A node is down until it has left the ISR. When it comes back, another one goes. */
+function outagesInTurn(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
+  const first = draw.pick(nodes)
+  const second = draw.pick(nodes.filter((node) => node !== first))
+  const forUs = draw.between(2 * S, 5 * S)
+  return [
+    { kind: 'kill', atUs: atUs + S, forUs, nodes: [first] },
+    { kind: draw.pick(['kill', 'power-cut', 'pause']), atUs: atUs + S + forUs, forUs: 6 * S, nodes: [second] },
+  ]
+}
+
+/** Machines lose their power while syncs fail or logs are truncated. */
+function powerCuts(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
+  const before = draw.pick([none, none, failedSyncs, rapidFailovers, isolatedLeaders])(draw, nodes, atUs)
+  return [...before, ...powerCutOfAll(draw, nodes, atUs + draw.between(S, 5 * S))]
+}
+
+/** Brokers are fenced, register and return, some of them with restored disks. */
+function brokersComeAndGo(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
+  const faults =
+    nodes.length === 1 ? rollingRestart : draw.pick([rollingRestart, outagesInTurn, powerCutOfAll, restoredReplica])
+  return faults(draw, nodes, atUs + draw.between(S, 3 * S))
+}
+
+/** Crashes and truncations while replicas move between disks, of which some are slow, full or broken. */
+function diskFaults(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
+  const on = { atUs: atUs + draw.between(0, 5 * S), forUs: draw.between(S, 3 * S), node: draw.pick(nodes) }
+  const fault = draw.pick<Action>([
+    { kind: 'slow-disk', ...on },
+    { kind: 'disk-full', ...on },
+    { kind: 'dead-directory', ...on, comesBack: 'whole' },
+  ])
+  const crashes = draw.pick([powerCutOfAll, powerCuts, crashLoop, rollingRestart, isolatedLeaders])
+  return [...(draw.chance(50) ? [fault] : []), ...crashes(draw, nodes, atUs + draw.between(2 * S, 5 * S))]
+}
+
+function none(): Action[] {
+  return []
+}
+
+const FAULTS = {
+  'rolling-restart': rollingRestart,
+  'rapid-failovers': rapidFailovers,
+  'power-cut-of-all': powerCutOfAll,
+  'pauses-in-turn': pausesInTurn,
+  'one-way-partitions': oneWayPartitions,
+  'crash-loop': crashLoop,
+  'isolated-leaders': isolatedLeaders,
+  'failed-syncs': failedSyncs,
+  'restart-in-partition': restartInPartition,
+  'restored-replica': restoredReplica,
+  'wrong-clock': wrongClock,
+}
+
+/** Random plans have only `FAULTS`. */
+const SCENARIOS = {
+  ...FAULTS,
+  'busy-topics': busyTopics,
+  operations,
+  'real-clients': realClients,
+  migration: realClients,
+  operators: realClients,
+  'odd-names': restarts,
+  'new-topics': rapidFailovers,
+  'unclean-elections': outagesInTurn,
+  'divided-decisions': brokersComeAndGo,
+  'interrupted-elections': rollingRestart,
+  finalization: (draw: Draw, nodes: readonly number[], atUs: number): Action[] =>
+    draw.pick([rollingRestart, rapidFailovers, isolatedLeaders, crashLoop])(draw, nodes, atUs),
+  'large-appends': powerCuts,
+  disks: diskFaults,
+  macos: powerCuts,
+  windows: powerCuts,
+  // These have no sequence that is repeated: see `variations.ts`.
+  'restored-backups': none,
+  'damaged-files': none,
+  'lasting-fault': none,
+  'busy-disks': none,
+  'held-back': none,
+  offsets: none,
+  consumers: none,
+  'stalled-consumers': none,
+  'keep-up': none,
+  queues: none,
+  'queue-races': none,
+  tiered: none,
+  'tier-handovers': none,
+  restores: none,
+  undeletes: none,
+  clocks: none,
+  schedules: none,
+  streams: none,
+  mixed: none,
+}
+
+export type ScenarioName = keyof typeof SCENARIOS
+
+export const SCENARIO_NAMES = Object.keys(SCENARIOS) as readonly ScenarioName[]

@@ -1,0 +1,98 @@
+import { Draw } from '@millrace/base'
+import { SeededRandom } from '@millrace/runtime'
+import { PROGRAMS_HOST, type SchedulesPlan } from '../../workload/schedules/plan.ts'
+import type { Action } from '../plan/action.ts'
+import { drawFaultSequence } from '../plan/fault-sequence.ts'
+import { FAULTLESS_DISK, FAULTLESS_NETWORK } from '../plan/faultless.ts'
+import { defaultReplication, type Plan } from '../plan/plan.ts'
+import { drawLargeError } from '../faults/wrong-clocks.ts'
+
+const S = 1_000_000
+const FAULTS_FROM_US = 2 * S
+const HORIZON_US = 8 * S
+/** The faults of disks have scenarios of their own, and only one clock may be wrong. */
+const WITHOUT = ['damage', 'restore', 'wipe', 'dead-directory', 'io-error', 'disk-full', 'clock-jump'] as const
+
+/** Turns a plan into one whose only clients schedule records. All clocks but one are exact, so the checks need no tolerance. */
+export function withSchedules(plan: Plan): Plan {
+  const draw = new Draw(new SeededRandom(`schedules/${plan.seed}`))
+  const nodes = plan.nodes.map(({ id }) => id)
+  const { replicas, minInSync } = defaultReplication(plan.nodes)
+  const first = draw.between(0, nodes.length - 1)
+  const assigned = [...nodes, ...nodes].slice(first, first + replicas)
+  const wrongNode = draw.chance(65) ? (assigned[0] as number) : draw.pick(nodes)
+  const { initialMs, jumps } = drawWrongClock(draw, wrongNode, nodes.length)
+  const shape = { nodes, clients: [PROGRAMS_HOST], fromUs: FAULTS_FROM_US, toUs: HORIZON_US, without: WITHOUT }
+  const acts = [...drawFaultSequence(draw, shape), ...jumps].filter(({ atUs }) => atUs < HORIZON_US)
+  const { delayMinUs, delayMeanUs } = plan.disk
+  return {
+    ...plan,
+    nodes: plan.nodes.map((node) => ({ ...node, driftPpm: 0, wallOffsetMs: node.id === wrongNode ? initialMs : 0 })),
+    disk: { ...FAULTLESS_DISK, delayMinUs, delayMeanUs },
+    // Only a fast cluster acknowledges a change within milliseconds of a due time.
+    ...(draw.chance(60) && { network: FAULTLESS_NETWORK, disk: FAULTLESS_DISK }),
+    properties: {
+      ...plan.properties,
+      ...PROPERTIES,
+      'transaction.state.log.replication.factor': String(replicas),
+      'transaction.state.log.min.isr': String(minInSync),
+    },
+    clients: { count: 0, topics: [] },
+    // Compaction ends at the last checkpoint of the journal.
+    limits: { journalQuietUs: S, journalCheckpointUs: 2 * S },
+    schedules: {
+      replicas: draw.chance(75) ? assigned : null,
+      tombstoneMs: draw.pick([1_000, 3_600_000]),
+      pauseMs: draw.pick([200, 350]),
+      transactionPercent: draw.pick([10, 30]),
+      steps: drawSteps(draw),
+    },
+    horizonUs: HORIZON_US,
+    acts: acts.toSorted((a, b) => a.atUs - b.atUs),
+    lost: [],
+  }
+}
+
+/** The clock is wrong from the start or from some moment, until it is corrected or the faults end. */
+function drawWrongClock(
+  draw: Draw,
+  node: number,
+  nodeCount: number,
+): { readonly initialMs: number; readonly jumps: readonly Action[] } {
+  if (draw.chance(20)) return { initialMs: 0, jumps: [] }
+  const sizeMs = draw.chance(50) ? Math.abs(drawLargeError(draw)) : draw.pick([2_000, 20_000, 300_000])
+  // A single node has no other clock to compare with, so records are early if it is ahead.
+  const byMs = nodeCount > 1 && draw.chance(65) ? sizeMs : -sizeMs
+  const atUs = draw.chance(35) ? 0 : draw.between(S, 6 * S)
+  const jump: Action = { kind: 'clock-jump', atUs, node, byMs }
+  const corrections = draw.chance(40) ? [{ ...jump, atUs: atUs + draw.between(S, 5 * S), byMs: -byMs }] : []
+  return atUs === 0 ? { initialMs: byMs, jumps: corrections } : { initialMs: 0, jumps: [jump, ...corrections] }
+}
+
+function drawSteps(draw: Draw): SchedulesPlan['steps'] {
+  const drawTime = (): number => draw.between(FAULTS_FROM_US, HORIZON_US - S)
+  const moves = Array.from({ length: draw.between(0, 4) }, () => ({ kind: 'move-leader', atUs: drawTime() }) as const)
+  const faults = Array.from({ length: draw.between(0, 2) }, () => ({
+    kind: draw.pick(['kill', 'power-cut', 'pause', 'isolate'] as const),
+    atUs: drawTime(),
+    forUs: draw.between(S / 10, draw.pick([1, 5]) * S),
+  }))
+  const compactions = draw.chance(60) ? [{ kind: 'compact-target', atUs: drawTime() } as const] : []
+  const switches = Array.from({ length: 30 }, () => ({ kind: 'switch-codec', atUs: drawTime() }) as const)
+  return [...moves, ...faults, ...compactions, ...switches].toSorted((a, b) => a.atUs - b.atUs)
+}
+
+const PROPERTIES = {
+  'flush.mode': 'fsync',
+  'controller.quorum.election.timeout.ms': '500',
+  'broker.session.timeout.ms': '2000',
+  'broker.heartbeat.interval.ms': '500',
+  'replica.high.watermark.checkpoint.interval.ms': '5000',
+  'log.retention.ms': '-1',
+  'log.roll.ms': '604800000',
+  'log.cleaner.enable': 'true',
+  'log.cleaner.min.cleanable.ratio': '1',
+  'log.cleaner.backoff.ms': '500',
+  'transaction.state.log.num.partitions': '2',
+  'transaction.abort.timed.out.transaction.cleanup.interval.ms': '1000',
+}

@@ -1,0 +1,9 @@
+import { runSeed } from '../../../src/run/run.ts'
+
+/** Runs a seed and returns how many live records were handled. A violation throws, with the command that repeats it. */
+export async function handledInTime(seed: number): Promise<number> {
+  const { violation, counts } = await runSeed(seed, 'keep-up')
+  if (violation === null) return counts.valuesRead
+  const command = `npm run sim -- --scenario keep-up --seed ${seed}`
+  throw new Error(`Seed ${seed} violates ${violation.invariant}: ${violation.detail}\nRepeat it with: ${command}`)
+}
