@@ -1,7 +1,7 @@
 import type { Random } from '@millrace/base'
 import type { Properties } from '@millrace/settings'
 import type { DecisionSplitter } from './split-decision.ts'
-import type { ImageState } from './state.ts'
+import type { ImageState } from './image/state.ts'
 
 /** The settings of the controller's machine. */
 export interface MachineConfig {

@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import { partitionKey } from './image.ts'
+import { partitionKey } from './image/image.ts'
 import type { Outcome, ReplicaName } from './requests.ts'
 
 /** The outcome of a successful request. */

@@ -1,11 +1,11 @@
 import type { ErrorCode, Uuid } from '@millrace/base'
 import type { Acl, AclFilter, ScramCredential, ScramMechanism } from '@millrace/security'
 import type { BalancerStep } from './balancer/progress.ts'
-import type { DirectoryGeneration, EndpointImage, PartitionImage } from './image.ts'
-import type { DirectoryAssignment, LogDirReport } from './log-dirs.ts'
-import type { MetadataRecord } from './records.ts'
-import type { RestoreStep } from './restore-state.ts'
-import type { TierCommit } from './tier-head.ts'
+import type { DirectoryGeneration, EndpointImage, PartitionImage } from './image/image.ts'
+import type { DirectoryAssignment, LogDirReport } from './brokers/log-dirs.ts'
+import type { MetadataRecord } from './records/records.ts'
+import type { RestoreStep } from './tiering/restore-state.ts'
+import type { TierCommit } from './tiering/tier-head.ts'
 
 /** The outcome of one part of a request. `message` is human-readable; null if the error code is sufficient. */
 export interface Outcome {

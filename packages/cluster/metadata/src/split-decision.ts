@@ -1,4 +1,4 @@
-import type { MetadataRecord } from './records.ts'
+import type { MetadataRecord } from './records/records.ts'
 import type { Decision } from './requests.ts'
 
 /**

@@ -4,9 +4,9 @@ import { expect } from 'vitest'
 import { createControllerMachine, createImage, encodeBatch, minInsyncReplicas, neededInSync } from '../src/index.ts'
 import type { ControllerMachine, FollowedImage, MetadataRecord, PartitionImage } from '../src/index.ts'
 import type { RequestKind, RequestOf } from '../src/index.ts'
-import { partitionKey, UNASSIGNED } from '../src/image.ts'
-import { SPLIT_DECISIONS } from '../src/levels.ts'
-import { allowsUncleanElection } from '../src/settings.ts'
+import { partitionKey, UNASSIGNED } from '../src/image/image.ts'
+import { SPLIT_DECISIONS } from '../src/records/levels.ts'
+import { allowsUncleanElection } from '../src/configs/settings.ts'
 import { SeededRandom } from '../../runtime/src/random.ts'
 
 type Request = RequestOf<RequestKind>

@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import { describe, expect, it } from 'vitest'
 import { stateRecords } from '../../../metadata/src/balancer/stored.ts'
-import { configRecord } from '../../../metadata/src/snapshot.ts'
+import { configRecord } from '../../../metadata/src/image/snapshot.ts'
 import type { ReplicaSlice } from '../../src/index.ts'
 import { batchOf, SETTINGS } from '../cluster.ts'
 import { VirtualCluster } from '../virtual-cluster.ts'

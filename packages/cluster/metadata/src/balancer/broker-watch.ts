@@ -1,7 +1,7 @@
-import type { BrokerImage } from '../image.ts'
-import { isActive } from '../partition-decider.ts'
-import { isCordoned } from '../log-dirs.ts'
-import type { ImageState } from '../state.ts'
+import type { BrokerImage } from '../image/image.ts'
+import { isActive } from '../partitions/partition-decider.ts'
+import { isCordoned } from '../brokers/log-dirs.ts'
+import type { ImageState } from '../image/state.ts'
 import type { SeenBroker } from './progress.ts'
 import { isLostBroker, type BalancerSettings } from './stored.ts'
 

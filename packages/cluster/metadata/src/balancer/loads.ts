@@ -1,5 +1,5 @@
 import { type RackedBroker, ReplicaPlanner } from '@millrace/base'
-import type { ImageState } from '../state.ts'
+import type { ImageState } from '../image/state.ts'
 import type { BrokerWatch } from './broker-watch.ts'
 import type { BalancerMove } from './stored.ts'
 

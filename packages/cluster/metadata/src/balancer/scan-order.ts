@@ -1,5 +1,5 @@
 import { firstIndex, type Uuid } from '@millrace/base'
-import type { ClusterImage } from '../image.ts'
+import type { ClusterImage } from '../image/image.ts'
 import type { ReplicaName } from '../requests.ts'
 
 const GOLDEN_SECTION = 0.618_033_988_75

@@ -7,10 +7,10 @@ import {
   parseInteger,
   type Properties,
 } from '@millrace/settings'
-import type { ClusterImage, PartitionImage } from '../image.ts'
-import { type MetadataRecord, rowRecord } from '../records.ts'
+import type { ClusterImage, PartitionImage } from '../image/image.ts'
+import { type MetadataRecord, rowRecord } from '../records/records.ts'
 import type { BalancerChange } from './progress.ts'
-import { ONLY_ROW, type TableName, type TableRows } from '../table-records.ts'
+import { ONLY_ROW, type TableName, type TableRows } from '../records/table-records.ts'
 
 type Tables = Pick<ClusterImage, 'table'>
 

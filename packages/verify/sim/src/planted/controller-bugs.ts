@@ -1,7 +1,7 @@
 import { bug, type PlantedBug, rare } from './bug.ts'
 
 const NO_STAMP_IS_OLD = [
-  'cluster/metadata/src/directory-generations.ts',
+  'cluster/metadata/src/brokers/directory-generations.ts',
   'return stamp < known ||',
   'return stamp < 0 ||',
 ] as const
@@ -27,12 +27,12 @@ const OUTDATED_COPY_BUGS: readonly PlantedBug[] = [
 /** Bugs in decisions that are written in parts. */
 const DIVIDED_DECISION_BUGS: readonly PlantedBug[] = [
   bug('a broker is fenced before it has left the ISRs', [
-    'cluster/metadata/src/brokers.ts',
+    'cluster/metadata/src/brokers/brokers.ts',
     '  const changes = yield* removeFromIsrs(context, dead.map(fenced))',
     '  if (context.splitter.splits) yield dead.map((old) => brokerChange(old, fenced(old)))\n  const changes = yield* removeFromIsrs(context, dead.map(fenced))',
   ]),
   bug('rule 1 is applied to its exceptions', [
-    'cluster/metadata/src/leave-rule.ts',
+    'cluster/metadata/src/partitions/leave-rule.ts',
     'new Set(record.except)',
     'new Set<number>()',
   ]),
@@ -41,12 +41,12 @@ const DIVIDED_DECISION_BUGS: readonly PlantedBug[] = [
 /** Bugs in the formats before and after a finalization. */
 const FINALIZATION_BUGS: readonly PlantedBug[] = [
   bug('a snapshot has the new records before the finalization', [
-    'cluster/metadata/src/snapshot.ts',
+    'cluster/metadata/src/image/snapshot.ts',
     'part.push(recordAtLevel(record, level))',
     'part.push(recordAtLevel(record, level + 9))',
   ]),
   bug('a new controller forgets the finalization', [
-    'cluster/metadata/src/state.ts',
+    'cluster/metadata/src/image/state.ts',
     'copy.assign(this, new TopicTable(this.topicTable))',
     'copy.assign(this, new TopicTable(this.topicTable))\n    copy.finalizedLevel = null',
   ]),
@@ -55,32 +55,32 @@ const FINALIZATION_BUGS: readonly PlantedBug[] = [
 /** Bugs in the decisions of the controller. */
 export const CONTROLLER_BUGS: readonly PlantedBug[] = [
   bug('any replica that is alive may lead', [
-    'cluster/metadata/src/partition-change.ts',
+    'cluster/metadata/src/partitions/partition-change.ts',
     'const [newLeader] = withSpace(complete.filter(alive))',
     'const [newLeader] = withSpace(partition.replicas.filter(alive))',
   ]),
   bug('a new leader gets the epoch of the old one', [
-    'cluster/metadata/src/partition-change.ts',
+    'cluster/metadata/src/partitions/partition-change.ts',
     'const anew = moved || unclean ||',
     'const anew = unclean ||',
   ]),
   bug('a fenced broker stays in sync', [
-    'cluster/metadata/src/partition-change.ts',
+    'cluster/metadata/src/partitions/partition-change.ts',
     'const isr = withSpace((requested.isr ?? partition.isr).filter(alive))',
     'const isr = withSpace(requested.isr ?? partition.isr)',
   ]),
   bug('a broker with a full disk keeps its leaderships', [
-    'cluster/metadata/src/partition-change.ts',
+    'cluster/metadata/src/partitions/partition-change.ts',
     'return withFreeSpace.length > 0 ? withFreeSpace : brokers',
     'return withFreeSpace.length < 0 ? withFreeSpace : brokers',
   ]),
   bug('a new incarnation keeps the leaderships of the old one', [
-    'cluster/metadata/src/brokers.ts',
+    'cluster/metadata/src/brokers/brokers.ts',
     'const changes = yield* partitionChanges(context, { ...request, outdated }, old, used)',
     'const changes = old === undefined ? yield* partitionChanges(context, { ...request, outdated }, old, used) : []',
   ]),
   bug('replicas that left below the minimum are forgotten', [
-    'cluster/metadata/src/partition-change.ts',
+    'cluster/metadata/src/partitions/partition-change.ts',
     '? [] : complete.filter((broker) => !isr.includes(broker))',
     '? [] : []',
   ]),
@@ -88,7 +88,7 @@ export const CONTROLLER_BUGS: readonly PlantedBug[] = [
   ...DIVIDED_DECISION_BUGS,
   ...FINALIZATION_BUGS,
   bug('a fenced broker is elected', [
-    'cluster/metadata/src/partition-change.ts',
+    'cluster/metadata/src/partitions/partition-change.ts',
     'const [newLeader] = withSpace(complete.filter(alive))',
     'const [newLeader] = complete',
   ]),

@@ -55,7 +55,11 @@ export const IDENTITY_BUGS: readonly PlantedBug[] = [
     'this.#replacement(status) ?? this.#move(status)',
     'this.#replacement(status)',
   ]),
-  bug('the topics of coordinators get more partitions', ['cluster/metadata/src/topics.ts', 'checkMayGrow(name)\n', '']),
+  bug('the topics of coordinators get more partitions', [
+    'cluster/metadata/src/topics/topics.ts',
+    'checkMayGrow(name)\n',
+    '',
+  ]),
   rare(
     'busy-topics',
     bug('a topic gets the offsets that were committed for an earlier one of its name', [

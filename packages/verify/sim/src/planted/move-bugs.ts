@@ -3,7 +3,7 @@ import { bug, type PlantedBug, rare } from './bug.ts'
 /** Bugs in the moves of partitions, which show when two operators work at once. */
 export const MOVE_BUGS: readonly PlantedBug[] = [
   bug('a cordoned broker is accepted as a target', [
-    'cluster/metadata/src/placement.ts',
+    'cluster/metadata/src/placement/placement.ts',
     'if (isCordoned(state, id))',
     'if (isCordoned(state, id) && id < 0)',
   ]),

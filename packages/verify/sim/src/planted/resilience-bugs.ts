@@ -46,9 +46,9 @@ export const RESILIENCE_BUGS: readonly PlantedBug[] = [
     ['restored-backups', 'nodes 1c'],
     bug(
       'the controller forgets that a replica is an older copy',
-      ['cluster/metadata/src/brokers.ts', '{ untrusted: itself, restored: itself }', '{ untrusted: itself }'],
+      ['cluster/metadata/src/brokers/brokers.ts', '{ untrusted: itself, restored: itself }', '{ untrusted: itself }'],
       [
-        'cluster/metadata/src/partition-decider.ts',
+        'cluster/metadata/src/partitions/partition-decider.ts',
         '?.outdated.includes(directory)',
         '?.outdated.slice(0, 0).includes(directory)',
       ],
@@ -57,7 +57,7 @@ export const RESILIENCE_BUGS: readonly PlantedBug[] = [
   rare(
     ['restored-backups', 'nodes 1c'],
     bug('an older copy leads although a replica that was not restored may have more', [
-      'cluster/metadata/src/partition-change.ts',
+      'cluster/metadata/src/partitions/partition-change.ts',
       'isWaiting ? undefined : isBackup ? (intact ?? last) : last',
       'last',
     ]),

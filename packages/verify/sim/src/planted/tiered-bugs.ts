@@ -1,6 +1,6 @@
 import { bug, type PlantedBug, rare } from './bug.ts'
 
-const COMMITS = 'cluster/metadata/src/tier-commits.ts'
+const COMMITS = 'cluster/metadata/src/tiering/tier-commits.ts'
 const LED_TIER = 'cluster/broker/src/tiering/leader-tier.ts'
 const SWEEPER = 'cluster/tiering/src/upload/sweeper.ts'
 const PUBLISHER = 'cluster/tiering/src/upload/publisher.ts'

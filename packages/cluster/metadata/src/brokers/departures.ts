@@ -1,0 +1,164 @@
+import { isSameList } from '@millrace/base'
+import type { BrokerImage, PartitionImage } from '../image/image.ts'
+import { leaveByRule1 } from '../partitions/leave-rule.ts'
+import type { MachineContext } from '../context.ts'
+import { PartitionDecider } from '../partitions/partition-decider.ts'
+import type { PartSteps } from '../split-decision.ts'
+import type { MetadataRecord, RecordValue } from '../records/records.ts'
+import { effectiveMinIsr } from '../configs/settings.ts'
+
+type Change = RecordValue<'partitionChange'>
+
+interface BrokerLeaving {
+  readonly gone: ReadonlySet<number>
+  readonly minIsr: number
+  readonly brokerId: number
+}
+
+/** The rule searches the brokers of a record for each replica. If more leave, a record names only those in the ISRs of its partitions. */
+const FEW_BROKERS = 8
+/** The size of a range of topics, in parts. A smaller one needs more records. */
+const RANGE_PARTS = 5
+
+/**
+ * Takes brokers out of leaderships and ISRs, all at once, so that no leadership moves from one of them to another. `gone` has them as they
+ * will be. A split decision records the cause: each part is one `brokersLeave` record and the exceptions from its rule.
+ */
+export function* removeFromIsrs(context: MachineContext, gone: readonly BrokerImage[]): PartSteps {
+  const { state, config, splitter } = context
+  const decider = new PartitionDecider(state, config.properties, { brokers: gone })
+  const minIsr = effectiveMinIsr(new Map(), state.configs({ kind: 'broker', name: '' }))
+  const leaving = { gone: new Set(gone.map(({ id }) => id)), minIsr }
+  // If most brokers leave, most partitions are in several runs, and the exceptions for them would fill the log.
+  if (splitter.splits && gone.length > FEW_BROKERS && 2 * gone.length <= state.brokers.size)
+    return yield* leaveByRanges(context, leaving, decider)
+  const done = new Set<number>()
+  const decide = (partition: PartitionImage): MetadataRecord | null =>
+    partition.replicas.some((id) => done.has(id)) ? null : decider.change(partition, {})
+  let open: MetadataRecord[] = []
+  for (const { id } of gone) {
+    if (splitter.splits) {
+      // The rule reads a broker's partitions as the parts before have left them.
+      if (done.size > 0) open = yield* splitter.endPart(open)
+      open = yield* leaveInParts(context, { ...leaving, brokerId: id }, decide)
+    } else open = yield* splitter.each(state.partitionsOf(id), decide, open)
+    done.add(id)
+  }
+  return open
+}
+
+/**
+ * Takes all brokers out of one range of topics before the next. Broker by broker, every node would go through the whole image once for each
+ * of them, and miss the CPU's caches at each partition.
+ */
+function* leaveByRanges(
+  { state, splitter }: MachineContext,
+  { gone, minIsr }: Omit<BrokerLeaving, 'brokerId'>,
+  decider: PartitionDecider,
+): PartSteps {
+  const runs: LeaveRun[] = []
+  for (const range of state.topicRanges(RANGE_PARTS * splitter.size)) {
+    const done = new Set<number>()
+    for (const brokerId of gone) {
+      let run: LeaveRun | null = null
+      for (const partition of state.partitionsOf(brokerId).within(range)) {
+        if (run === null) runs.push((run = new LeaveRun({ gone, minIsr, brokerId }, partition)))
+        run.add(partition, partition.replicas.some((id) => done.has(id)) ? null : decider.change(partition, {}))
+        splitter.visited++
+        if (!splitter.isFull) continue
+        // Before the next partition is read, because another run of this part may change it.
+        yield* splitter.endPart(partRecords(runs.splice(0)))
+        run = null
+      }
+      done.add(brokerId)
+    }
+  }
+  return partRecords(runs)
+}
+
+/** The exceptions come last, because one may complete a reassignment and so change which partitions a broker has. */
+function partRecords(runs: readonly LeaveRun[]): MetadataRecord[] {
+  return [...runs.flatMap((run) => run.ruleRecord() ?? []), ...runs.flatMap(({ explicit }) => explicit)]
+}
+
+/** One part for each run of a broker's partitions. Each partition is garbage before the next one is read. */
+function* leaveInParts(
+  { state, splitter }: MachineContext,
+  leaving: BrokerLeaving,
+  decide: (partition: PartitionImage) => MetadataRecord | null,
+): PartSteps {
+  let run: LeaveRun | null = null
+  for (const partition of state.partitionsOf(leaving.brokerId)) {
+    if (run !== null && run.count >= splitter.size) {
+      yield* splitter.endPart(partRecords([run]))
+      run = null
+    }
+    run ??= new LeaveRun(leaving, partition)
+    splitter.visited++
+    run.add(partition, decide(partition))
+  }
+  return run === null ? [] : partRecords([run])
+}
+
+/** Builds the records for consecutive partitions of one broker. */
+class LeaveRun {
+  count = 0
+  private matches = 0
+  readonly explicit: MetadataRecord[] = []
+  private readonly except: number[] = []
+  private readonly leaving: { readonly brokers: number[]; readonly minIsr: number; readonly brokerId: number }
+  private readonly gone: ReadonlySet<number>
+  private readonly first: PartitionImage
+
+  constructor({ gone, minIsr, brokerId }: BrokerLeaving, first: PartitionImage) {
+    const areFew = gone.size <= FEW_BROKERS
+    this.leaving = { brokers: areFew ? [...gone] : [], minIsr, brokerId }
+    this.gone = gone
+    this.first = first
+  }
+
+  add(partition: PartitionImage, decided: MetadataRecord | null): void {
+    const { brokers } = this.leaving
+    for (const id of partition.isr) if (this.gone.has(id) && !brokers.includes(id)) brokers.push(id)
+    const ruled = leaveByRule1(partition, this.leaving)
+    if (decided !== null && ruled !== null && isSameChange(partition, decided.value as Change, ruled)) this.matches++
+    else {
+      if (ruled !== null) this.except.push(this.count)
+      if (decided !== null) this.explicit.push(decided)
+    }
+    this.count++
+  }
+
+  ruleRecord(): MetadataRecord | null {
+    if (this.matches === 0) return null
+    const { leaving, count, except } = this
+    const { topicId, partition } = this.first
+    return { name: 'brokersLeave', value: { ...leaving, topicId, partition, count, except } }
+  }
+}
+
+/** Whether both changes lead to the same state. The type makes a new field of the record an error here. */
+function isSameChange(old: PartitionImage, a: Change, b: Change): boolean {
+  const same: Record<Exclude<keyof Change, 'topicId' | 'partition'>, boolean> = {
+    leader: a.leader === b.leader,
+    leaderEpoch: a.leaderEpoch === b.leaderEpoch,
+    partitionEpoch: a.partitionEpoch === b.partitionEpoch,
+    leaderRecovery: a.leaderRecovery === b.leaderRecovery,
+    isr: isSameList(a.isr ?? old.isr, b.isr ?? old.isr),
+    elr: isSameList(a.elr ?? old.elr, b.elr ?? old.elr),
+    lastKnownElr: isSameList(a.lastKnownElr ?? old.lastKnownElr, b.lastKnownElr ?? old.lastKnownElr),
+    directories: a.directories === b.directories,
+    replicas: a.replicas === b.replicas,
+    addingReplicas: a.addingReplicas === b.addingReplicas,
+    removingReplicas: a.removingReplicas === b.removingReplicas,
+    lastNonIsrElectionEpoch: a.lastNonIsrElectionEpoch === b.lastNonIsrElectionEpoch,
+    lostFromEpoch: a.lostFromEpoch === b.lostFromEpoch,
+    lostToEpoch: a.lostToEpoch === b.lostToEpoch,
+    keptEpochs: isSameList(a.keptEpochs, b.keptEpochs),
+    staleLeaderEpoch: a.staleLeaderEpoch === b.staleLeaderEpoch,
+    uncompared: isSameList(a.uncompared, b.uncompared),
+    rebuilding: isSameList(a.rebuilding, b.rebuilding),
+  }
+  for (const field in same) if (!same[field as keyof typeof same]) return false
+  return true
+}

@@ -1,0 +1,48 @@
+import type { Uuid } from '@millrace/base'
+import type { BrokerImage, DirectoryGeneration } from '../image/image.ts'
+import type { RegisterBroker } from '../requests.ts'
+
+type Registering = Pick<RegisterBroker, 'directories' | 'stamps'>
+
+/**
+ * The log directories whose generation is smaller than the last one that the broker reported: they were restored from older copies. A directory
+ * without a generation may be complete, because it never got one or its broker could not read the generation. An outdated directory stays
+ * outdated until it gets a new generation, even if the broker restarts in between.
+ */
+export function outdatedDirectories({ stamps }: Registering, old: BrokerImage | undefined): readonly Uuid[] {
+  if (old === undefined) return []
+  return stamps
+    .filter(({ directoryId, stamp }) => {
+      const known = findGeneration(old.stamps, directoryId)
+      return stamp < known || (stamp === known && old.outdated.includes(directoryId))
+    })
+    .map(({ directoryId }) => directoryId)
+}
+
+/**
+ * The generations to keep after this registration. A directory without a generation may have been used by an older release, so its old generation is
+ * dropped. The last generation of an offline directory is kept as long as it is `used` by a replica.
+ */
+export function nextGenerations(
+  { directories, stamps }: Registering,
+  old: BrokerImage | undefined,
+  used: ReadonlySet<Uuid>,
+): readonly DirectoryGeneration[] {
+  const offline = old?.stamps.filter(({ directoryId }) => !directories.includes(directoryId)) ?? []
+  return [...stamps, ...offline.filter(({ directoryId }) => used.has(directoryId))]
+}
+
+/** The generations after a broker reported new ones; the same list if none of them is newer. */
+export function mergeGenerations(
+  known: readonly DirectoryGeneration[],
+  reported: readonly DirectoryGeneration[],
+): readonly DirectoryGeneration[] {
+  const newer = reported.filter(({ directoryId, stamp }) => stamp > findGeneration(known, directoryId))
+  if (newer.length === 0) return known
+  return [...newer, ...known.filter(({ directoryId }) => findGeneration(newer, directoryId) === -1)]
+}
+
+/** -1 if there is none. */
+function findGeneration(stamps: readonly DirectoryGeneration[], directory: Uuid): number {
+  return stamps.find(({ directoryId }) => directoryId === directory)?.stamp ?? -1
+}

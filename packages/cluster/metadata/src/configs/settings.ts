@@ -1,0 +1,34 @@
+import {
+  mergeLayers,
+  parseBoolean,
+  parseInteger,
+  TOPIC_KEYS,
+  topicConfigProblem,
+  topicConfigValue,
+} from '@millrace/settings'
+import type { ConfigKey, Properties } from '@millrace/settings'
+import type { ClusterImage } from '../image/image.ts'
+
+const MIN_ISR = 'min.insync.replicas'
+const UNCLEAN = 'unclean.leader.election.enable'
+
+/**
+ * The `min.insync.replicas` of a topic, before {@link neededInSync} limits it to the number of replicas. It comes only from committed
+ * metadata (the topic's setting, else the cluster-wide one, else 1), never from a broker's file: the eligible leader replicas are only
+ * correct if every leader uses the same number.
+ */
+export function minInsyncReplicas(image: ClusterImage, topic: string): number {
+  return effectiveMinIsr(image.configs({ kind: 'topic', name: topic }), image.configs({ kind: 'broker', name: '' }))
+}
+
+/** As {@link minInsyncReplicas}, for settings that may not be in an image yet. */
+export function effectiveMinIsr(topic: Properties, clusterWide: Properties): number {
+  const text = topic.get(MIN_ISR) ?? clusterWide.get(MIN_ISR)
+  return text === undefined || topicConfigProblem(MIN_ISR, text) !== null ? 1 : parseInteger(text)
+}
+
+/** Whether a replica that lacks acknowledged records may lead if there is no other one. */
+export function allowsUncleanElection(topic: Properties, clusterWide: Properties, properties: Properties): boolean {
+  const { value } = topicConfigValue(TOPIC_KEYS.get(UNCLEAN) as ConfigKey, topic, mergeLayers(clusterWide, properties))
+  return parseBoolean(value)
+}

@@ -1,0 +1,87 @@
+import type { Uuid } from '@millrace/base'
+import type { ClusterImage, ConfigResource, ImageChanges, PartitionImage, TopicImage } from './image.ts'
+import { partitionKey } from './image.ts'
+import type { TableName } from '../records/table-records.ts'
+
+/** Without its state: a thousand states would outlive the young generation, and make full garbage collections frequent. */
+type Changed = Pick<PartitionImage, 'topicId' | 'partition'>
+
+/** Collects what one batch changes. The result is made from the state after the batch. */
+export class ChangeCollector {
+  private readonly changed = new Map<number, Changed>()
+  private readonly heads: Changed[] = []
+  private readonly created = new Set<Uuid>()
+  private readonly deleted: TopicImage[] = []
+  private readonly brokers = new Set<number>()
+  private readonly configs = new Map<string, ConfigResource>()
+  private readonly tables = new Set<TableName>()
+
+  topicCreated(id: Uuid): void {
+    this.created.add(id)
+  }
+
+  /** The keys of its partitions are consecutive. */
+  topicDeleted(topic: TopicImage, firstKey: number): void {
+    for (let at = 0; at < topic.partitions.length; at++) this.changed.delete(firstKey + at)
+    if (!this.created.delete(topic.id)) this.deleted.push(topic)
+  }
+
+  /** `key` identifies the partition. */
+  partition(key: number, { topicId, partition }: Changed): void {
+    this.changed.set(key, { topicId, partition })
+  }
+
+  head(topicId: Uuid, partition: number): void {
+    this.heads.push({ topicId, partition })
+  }
+
+  broker(id: number): void {
+    this.brokers.add(id)
+  }
+
+  config(resource: ConfigResource): void {
+    this.configs.set(`${resource.kind}/${resource.name}`, resource)
+  }
+
+  table(name: TableName): void {
+    this.tables.add(name)
+  }
+
+  asOf(image: ClusterImage): ImageChanges {
+    return {
+      all: false,
+      partitions: this.changedPartitions(image),
+      createdTopics: [...this.created].map((id) => image.topics.get(id) as TopicImage),
+      deletedTopics: this.deleted,
+      brokers: [...this.brokers],
+      configs: [...this.configs.values()],
+      ...(this.tables.size > 0 && { tables: [...this.tables] }),
+    }
+  }
+
+  private changedPartitions(image: ClusterImage): readonly Changed[] {
+    const changed = [...this.changed.values()]
+    if (this.heads.length === 0) return changed
+    const withHeads = this.heads.filter(({ topicId, partition }) => image.partition(topicId, partition) !== null)
+    return [...new Map([...changed, ...withHeads].map((one) => [partitionKey(one), one])).values()]
+  }
+}
+
+/** The changes after a snapshot was loaded. */
+export const EVERYTHING: ImageChanges = Object.freeze({
+  all: true,
+  partitions: [],
+  createdTopics: [],
+  deletedTopics: [],
+  brokers: [],
+  configs: [],
+})
+
+/** Applying this many bytes of other records is about as much work as changing a partition. */
+const CHANGE_BYTES = 64
+
+/** The work of applying an entry, in changed partitions. Its size alone does not tell, because a short record may change thousands. */
+export function applyCost(payload: Uint8Array, { partitions, deletedTopics }: ImageChanges): number {
+  const changed = deletedTopics.reduce((sum, topic) => sum + topic.partitions.length, partitions.length)
+  return Math.max(1, changed, Math.floor(payload.length / CHANGE_BYTES))
+}

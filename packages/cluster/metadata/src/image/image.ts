@@ -1,0 +1,230 @@
+import { type Uuid, ZERO_UUID } from '@millrace/base'
+import type { Acls, ClientQuota, ScramCredential, ScramCredentials, ScramMechanism } from '@millrace/security'
+import type { TableName, TableRows } from '../records/table-records.ts'
+import type { TierHead } from '../tiering/tier-head.ts'
+
+/** Kafka's reserved directory id for a replica without a log directory (KIP-858). */
+export const UNASSIGNED: Uuid = ZERO_UUID
+
+/**
+ * The metadata of one partition. Each read from an image builds a new object, so compare partitions by {@link partitionKey} and their states
+ * by `partitionEpoch`.
+ */
+export interface PartitionImage {
+  readonly topicId: Uuid
+  readonly topic: string
+  readonly partition: number
+  readonly replicas: readonly number[]
+  /**
+   * The directory id of each replica, in the order of `replicas`. {@link UNASSIGNED} for a replica that never had records: its broker was
+   * away when the partition was created and still is, or the partition has no leader. It gets a directory later.
+   */
+  readonly directories: readonly Uuid[]
+  readonly isr: readonly number[]
+  readonly elr: readonly number[]
+  readonly lastKnownElr: readonly number[]
+  readonly addingReplicas: readonly number[]
+  readonly removingReplicas: readonly number[]
+  /** -1: no leader. */
+  readonly leader: number
+  readonly leaderEpoch: number
+  readonly partitionEpoch: number
+  /** `recovering`: the leader was elected uncleanly, and not all replicas are in sync with it yet. */
+  readonly leaderRecovery: 'recovered' | 'recovering'
+  /**
+   * The leader epoch of the last leader that was elected from outside the ISR. Every leader since then was in sync with the one before. So
+   * if that leader's copy was outdated, the current leader may lack records of earlier epochs as well.
+   */
+  readonly lastNonIsrElectionEpoch: number
+  /** Records of the leader epochs [from, to) may be lost: an election accepted their loss. */
+  readonly lostFromEpoch: number
+  readonly lostToEpoch: number
+  /** The exceptions: epochs between two such elections, which neither of them discarded. */
+  readonly keptEpochs: readonly EpochRange[]
+  /**
+   * From this leader epoch on the leaders descend from a stale copy, and other replicas may have more. 0 if they don't, and once all
+   * replicas are in sync. It is the next epoch while such a copy waits for its election.
+   */
+  readonly staleLeaderEpoch: number
+  /** While the partition is suspect: the replicas that may have more records than the leader, because they have not been in sync with it yet. */
+  readonly uncompared: readonly number[]
+  /** The replicas that were restored from older copies or lost their directory, and have not been in sync since. */
+  readonly rebuilding: readonly number[]
+}
+
+/** Identifies a partition in sets and maps. */
+export function partitionKey({ topicId, partition }: Pick<PartitionImage, 'topicId' | 'partition'>): string {
+  return `${topicId}-${partition}`
+}
+
+/** `displaced`: a broker other than the preferred one leads. `withElr`: the ELR is not empty. */
+export type PartitionCondition = 'leaderless' | 'displaced' | 'reassigning' | 'withElr'
+
+/**
+ * Partitions from an index, in the order of their topics' creation and then by number. An iterator may be kept while entries are applied:
+ * each step gives the next partition that is in the set then, in its current state.
+ */
+export interface PartitionSet extends Iterable<PartitionImage> {
+  readonly size: number
+}
+
+/** The leader epochs from `from` up to, but not including, `to`. */
+export interface EpochRange {
+  readonly from: number
+  readonly to: number
+}
+
+export interface TopicImage {
+  readonly id: Uuid
+  readonly name: string
+  /** By partition number. */
+  readonly partitions: readonly PartitionImage[]
+}
+
+export interface EndpointImage {
+  readonly name: string
+  readonly host: string
+  readonly port: number
+  readonly securityProtocol: string
+}
+
+/** A log directory that a broker cannot use, until it starts and finds the directory intact. */
+export interface OfflineDirectory {
+  /** {@link UNASSIGNED} if its id could not be read. Then it may be any directory that the broker is missing. */
+  readonly directoryId: Uuid
+  /** The path in the broker's `log.dirs`; empty if an older broker did not send it. */
+  readonly path: string
+}
+
+export interface BrokerImage {
+  readonly id: number
+  readonly epoch: number
+  readonly incarnationId: Uuid
+  readonly rack: string | null
+  /** The client listeners by name; `PEER`, the address for other nodes; and `HTTP`, if that endpoint is enabled. */
+  readonly endpoints: readonly EndpointImage[]
+  /** The log directories that are online. A replica elsewhere cannot lead or be in sync. */
+  readonly directories: readonly Uuid[]
+  /** The online directories whose disk is full. Replicas there lead, or are in sync, only if no other replica can. */
+  readonly fullDirectories: readonly Uuid[]
+  /**
+   * The offline directories. Their replicas wait for them; a replica whose directory is neither online nor offline has lost its records.
+   */
+  readonly offlineDirectories: readonly OfflineDirectory[]
+  readonly flushMode: 'fsync' | 'pagecache'
+  /** The version of the inter-node protocol, which is the newest metadata level that the broker supports. */
+  readonly protocolVersion: number
+  readonly fenced: boolean
+  readonly shuttingDown: boolean
+  /** The last known generation of each log directory; older releases write none. */
+  readonly stamps: readonly DirectoryGeneration[]
+  /** Log directories that had been restored from an older copy when this incarnation registered, until they get a new generation. */
+  readonly outdated: readonly Uuid[]
+}
+
+/**
+ * A number that a broker increments and writes into a log directory before it reports it. So a directory with a smaller number than the last
+ * reported one was restored from an older copy.
+ */
+export interface DirectoryGeneration {
+  readonly directoryId: Uuid
+  readonly stamp: number
+}
+
+export type ConfigResource = { readonly kind: 'topic' | 'broker' | 'group'; readonly name: string }
+
+/** The changes of one log entry, for users of the image. */
+export interface ImageChanges {
+  /** A snapshot was loaded, so everything may have changed. The lists are empty. */
+  readonly all: boolean
+  /** The created and changed partitions. A new tier head counts as a change. */
+  readonly partitions: readonly Pick<PartitionImage, 'topicId' | 'partition'>[]
+  readonly createdTopics: readonly TopicImage[]
+  /** The deleted topics in their last state. A topic that is created and deleted by the same entry is in neither list. */
+  readonly deletedTopics: readonly TopicImage[]
+  readonly brokers: readonly number[]
+  readonly configs: readonly ConfigResource[]
+  /** The tables with changed rows, if there are any. */
+  readonly tables?: readonly TableName[]
+}
+
+/** The state of the cluster after one committed log entry. Read-only. */
+export interface ClusterImage extends ScramCredentials {
+  /** The index of the last applied entry; 0 for an empty image. */
+  readonly index: number
+  /** Null until the cluster was created. */
+  readonly clusterId: Uuid | null
+  /** By id. The maps change with the image, but the objects in them are never modified. */
+  readonly brokers: ReadonlyMap<number, BrokerImage>
+  /** By id, in the order of creation. Loading a snapshot replaces the map. */
+  readonly topics: ReadonlyMap<Uuid, TopicImage>
+  /** The metadata level to which the cluster was finalized, or null if it never was. */
+  readonly finalizedLevel: number | null
+  /** The level of each feature. */
+  readonly features: ReadonlyMap<string, number>
+  /** The first producer id that is not allocated yet. */
+  readonly nextProducerId: number
+  /** The ACLs. */
+  readonly acls: Acls
+  /** The SCRAM credentials of all users, by name. */
+  readonly scramUsers: ReadonlyMap<string, ReadonlyMap<ScramMechanism, ScramCredential>>
+  /** The client quotas by `quotaKey`. Each change replaces the map, so comparing references is enough to notice it. */
+  readonly quotas: ReadonlyMap<string, ClientQuota>
+  /** A random token that marks the bucket as this cluster's. Null until all nodes support tiered storage and all brokers have the same location. */
+  readonly tierOwner: Uuid | null
+  /** The ID of the one claim that counts. Equal locations may be different stores, and only the store with this claim is the cluster's. */
+  readonly tierClaim: Uuid | null
+  /** The bucket and prefix on which all brokers last agreed; null without a `tierOwner`. */
+  readonly tierLocation: string | null
+  /** The names of the deleted topics that may still have objects in remote storage, by id. Loading a snapshot replaces the map. */
+  readonly deletedTieredTopics: ReadonlyMap<Uuid, string>
+  /** The last 1,000 deleted topics whose prefixes were found empty. A very late write can still add an object. */
+  readonly purgedTieredTopics: ReadonlySet<Uuid>
+  /** Null until the first commit. A topic keeps its heads when tiered storage is disabled. Each change replaces the object. */
+  tierHead(topicId: Uuid, partition: number): TierHead | null
+  /** No leader may serve or reuse the offsets below this one: DeleteRecords or the retention of the remote tier has deleted them. */
+  deletedEnd(topicId: Uuid, partition: number): number
+  topicByName(name: string): TopicImage | null
+  partition(topicId: Uuid, partition: number): PartitionImage | null
+  /** The settings of one resource; the broker name "" has the cluster-wide defaults. May be empty, never null. */
+  configs(resource: ConfigResource): ReadonlyMap<string, string>
+  /** The resources of a kind that have settings, by name. */
+  configured(kind: ConfigResource['kind']): ReadonlyMap<string, ReadonlyMap<string, string>>
+  /** The rows of a table by key, the oldest first. Each change replaces the map. */
+  table<N extends TableName>(name: N): ReadonlyMap<string, TableRows[N]>
+  /** The partitions with a replica on this broker. */
+  partitionsOf(brokerId: number): Iterable<PartitionImage>
+  partitionsByCondition(condition: PartitionCondition): PartitionSet
+}
+
+/** Loads a snapshot in steps. The image is unchanged until `finish` returns. After a `MetadataDecodeError` the loader is useless. */
+export interface SnapshotLoader {
+  /** Adds the next bytes, which may end anywhere and must not be modified afterwards. */
+  push(bytes: Uint8Array): void
+  /** Loads a limited number of records. Returns false when it needs more bytes, or has loaded all records. */
+  step(maxRecords?: number): boolean
+  /** Loads what is left, and replaces the state of the image by that of the entry `index`. */
+  finish(index: number): ImageChanges
+}
+
+/** An image that follows the log. A broker has one; the active controller has two, one of them with records that are not committed yet. */
+export interface FollowedImage extends ClusterImage {
+  /** Of all topics. */
+  readonly partitionCount: number
+  /**
+   * Applies the payload of one entry, a batch of metadata records. Throws `MetadataDecodeError` and changes nothing if the bytes are
+   * invalid. Indexes increase, with gaps for entries that are not metadata.
+   */
+  apply(index: number, payload: Uint8Array): ImageChanges
+  /**
+   * Replaces the whole state by a {@link snapshot} of the entry `index`. Throws `MetadataDecodeError` and changes nothing if the bytes are
+   * invalid.
+   */
+  load(index: number, snapshot: Uint8Array): ImageChanges
+  /** The whole state as bytes, without the index. */
+  snapshot(): Uint8Array
+  /** The {@link snapshot} of the state at this call, in parts that are encoded on demand. The image may change meanwhile. */
+  snapshotParts(recordsPerPart?: number): IterableIterator<Uint8Array>
+  /** Like {@link load}, in steps. */
+  loader(): SnapshotLoader
+}

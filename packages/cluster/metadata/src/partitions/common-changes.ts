@@ -1,0 +1,49 @@
+// Recognizes the cases for which `partition-change.ts` has a shortcut. A shortcut never changes the result.
+import type { Uuid } from '@millrace/base'
+import { type PartitionImage, UNASSIGNED } from '../image/image.ts'
+import { isReassigning } from '../placement/reassignment.ts'
+import type { ElectionContext, RequestedChange } from './requested-change.ts'
+
+/** Whether a partition waits for its ELR, and nothing has happened to its replicas. In a cold start, each registration finds that. */
+export function keepsWaiting(partition: PartitionImage, requested: RequestedChange, context: ElectionContext): boolean {
+  const { leader, elr, replicas, directories } = partition
+  if (leader !== -1 || elr.length === 0 || !isOrdinary(partition) || Object.keys(requested).length > 0) return false
+  return replicas.every((broker, at) => {
+    const directory = directories[at] as Uuid
+    return directory !== UNASSIGNED && !context.eligible(broker, directory) && !context.outdated(broker, directory)
+  })
+}
+
+/** No move, doubt or recovery is in progress. */
+function isOrdinary(partition: PartitionImage): boolean {
+  return (
+    partition.leaderRecovery === 'recovered' &&
+    partition.staleLeaderEpoch === 0 &&
+    partition.uncompared.length + partition.rebuilding.length === 0 &&
+    !isReassigning(partition)
+  )
+}
+
+/**
+ * The new ISR in the common case, else null: the partition has a leader before and after, and no move, doubt, lost directory or full disk
+ * is involved. Then `buildFastPathChange` gives the result of `buildGeneralChange` for a fraction of the work.
+ */
+export function fastPathIsr(
+  partition: PartitionImage,
+  requested: RequestedChange,
+  context: ElectionContext,
+): readonly number[] | null {
+  const { replicas, directories } = partition
+  if (partition.leader === -1 || partition.lastKnownElr.length > 0 || !isOrdinary(partition)) return null
+  for (const key in requested) if (key !== 'isr' && key !== 'election' && key !== 'untrusted') return null
+  let isr = requested.isr ?? partition.isr
+  for (let at = 0; at < replicas.length; at++) {
+    const broker = replicas[at] as number
+    const directory = directories[at] as Uuid
+    if (context.eligible(broker, directory)) {
+      if (!context.hasSpace(broker, directory)) return null
+    } else if (context.currentDirectory(broker, directory) !== directory) return null
+    else if (isr.includes(broker)) isr = isr.filter((member) => member !== broker)
+  }
+  return isr.length > 0 ? isr : null
+}

@@ -1,0 +1,109 @@
+import { ErrorCode } from '@millrace/base'
+import type { PartitionImage } from '../image/image.ts'
+import type { MachineContext } from '../context.ts'
+import { hasSplitDecisions } from '../records/levels.ts'
+import { isFirstMention, succeeded } from '../outcome.ts'
+import type { SplitDecision } from '../split-decision.ts'
+import type { MetadataRecord, RecordValue } from '../records/records.ts'
+import type { ResponseOf, RequestOf, ElectionResult, Outcome } from '../requests.ts'
+import { isActive, PartitionDecider } from './partition-decider.ts'
+
+/** Elections requested by an operator: of the preferred leaders, or (unclean) of any replica if no complete one is available. */
+export function* electLeaders(
+  { state, config, splitter }: MachineContext,
+  { election, partitions }: RequestOf<'electLeaders'>,
+): SplitDecision<ResponseOf<'electLeaders'>> {
+  const decider = new PartitionDecider(state, config.properties)
+  const response: ElectionResult[] = []
+  const seen = new Set<string>()
+  const answer = ({ topic, partition }: Named, { outcome, record }: Elected): MetadataRecord | null => {
+    response.push({ error: outcome.error, message: outcome.message, topic, partition })
+    return record
+  }
+  const elect = (partition: PartitionImage): MetadataRecord | null =>
+    answer(partition, electOne(decider, partition, election))
+  if (partitions === null) {
+    // No election of a preferred leader leaves a partition without a leader, so none is in both sets.
+    const open = yield* splitter.each(state.partitionsByCondition('leaderless'), elect)
+    if (election === 'unclean') return { records: open, response }
+    return { records: yield* splitter.each(state.partitionsByCondition('displaced'), elect, open), response }
+  }
+  const records = yield* splitter.each(partitions, (named) => {
+    const { topic, partition } = named
+    const found = state.topicByName(topic)?.partitions[partition]
+    if (found === undefined) {
+      const message = `partition ${partition} of topic "${topic.slice(0, 249)}" does not exist`
+      return answer(named, rejected(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, message))
+    }
+    if (isFirstMention(seen, found)) return elect(found)
+    return answer(named, rejected(ErrorCode.INVALID_REQUEST, 'the request names this partition twice'))
+  })
+  return { records, response }
+}
+
+type Named = Pick<PartitionImage, 'topic' | 'partition'>
+
+interface Elected {
+  readonly outcome: Outcome
+  readonly record: MetadataRecord | null
+}
+
+function electOne(decider: PartitionDecider, partition: PartitionImage, election: 'preferred' | 'unclean'): Elected {
+  const needed = election === 'preferred' ? partition.leader !== partition.replicas[0] : partition.leader === -1
+  if (!needed) return rejected(ErrorCode.ELECTION_NOT_NEEDED, 'the partition needs no election')
+  const record = decider.change(partition, { election })
+  const leader = (record?.value as RecordValue<'partitionChange'> | undefined)?.leader ?? partition.leader
+  if (election === 'preferred' && leader !== partition.replicas[0])
+    return rejected(
+      ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE,
+      `the preferred leader, broker ${partition.replicas[0]}, is not in sync`,
+    )
+  if (leader === -1)
+    return rejected(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, 'no broker with a replica of the partition is running')
+  return { outcome: succeeded, record }
+}
+
+function rejected(error: ErrorCode, message: string): Elected {
+  return { outcome: { error, message }, record: null }
+}
+
+/** Moves leadership back to the preferred leaders. It visits only partitions that another replica leads instead of an active broker. */
+export function* balanceLeaders(
+  { state, config, splitter }: MachineContext,
+  { brokers }: RequestOf<'balanceLeaders'>,
+): SplitDecision<ResponseOf<'balanceLeaders'>> {
+  const decider = new PartitionDecider(state, config.properties)
+  let moved = 0
+  const elect = (partition: PartitionImage): MetadataRecord | null => {
+    if (!partition.isr.includes(partition.replicas[0] as number)) return null
+    const record = decider.change(partition, { election: 'preferred' })
+    if (record !== null) moved++
+    return record
+  }
+  let records: MetadataRecord[] = []
+  for (const broker of state.brokers.values())
+    if (isActive(broker) && brokers?.includes(broker.id) !== false)
+      records = yield* splitter.each(state.displacedFrom(broker.id), elect, records)
+  return { records, response: moved }
+}
+
+/** Decides on the partitions that still wait for a broker although it is active, which a split decision can leave behind. */
+export function* settlePartitions({
+  state,
+  config,
+  splitter,
+}: MachineContext): SplitDecision<ResponseOf<'settlePartitions'>> {
+  const decider = new PartitionDecider(state, config.properties)
+  const active = new Set([...state.brokers.values()].filter(isActive).map(({ id }) => id))
+  let changed = 0
+  const elect = (partition: PartitionImage): MetadataRecord | null => {
+    if (!partition.replicas.some((id) => active.has(id) && decider.waitsFor(partition, id))) return null
+    const record = decider.change(partition, {})
+    if (record !== null) changed++
+    return record
+  }
+  let records: MetadataRecord[] = []
+  if (hasSplitDecisions(state))
+    for (const { partitions } of state.topics.values()) records = yield* splitter.each(partitions, elect, records)
+  return { records, response: changed }
+}

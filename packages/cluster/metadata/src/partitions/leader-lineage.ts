@@ -1,0 +1,71 @@
+import type { EpochRange, PartitionImage } from '../image/image.ts'
+import type { RecordValue } from '../records/records.ts'
+
+/** A partition tracks this many ranges of kept epochs. Older ones are treated as lost. */
+const MAX_KEPT = 8
+
+/** What a change of a partition means for the records of earlier leaders. */
+export interface LeaderChange {
+  /** The leader after the change, or -1, and its epoch. */
+  readonly leader: number
+  readonly leaderEpoch: number
+  /** Where the leader comes from. `doubt`: it is the best replica known, and no records are discarded for it. */
+  readonly source: 'isr' | 'elr' | 'doubt' | 'unclean'
+  /** The replica that leads if no complete one comes back is a stale copy. */
+  readonly hasOlderCopy: boolean
+  readonly allInSync: boolean
+  /** An outdated leader is replaced: what it and its lineage of leaders wrote from this epoch on is discarded. */
+  readonly lostFromEpoch: number | null
+}
+
+type Lineage = Pick<
+  RecordValue<'partitionChange'>,
+  'lastNonIsrElectionEpoch' | 'lostFromEpoch' | 'lostToEpoch' | 'keptEpochs' | 'staleLeaderEpoch'
+>
+
+/** The epochs by which replicas determine whose records win when their logs diverge, as stored in a `partitionChange`. */
+export function nextLineage(partition: PartitionImage, leaderChange: LeaderChange): Lineage {
+  const { leader, leaderEpoch, source } = leaderChange
+  const { lostFromEpoch, lostToEpoch, keptEpochs } = nextLostEpochs(partition, leaderChange)
+  return {
+    lastNonIsrElectionEpoch: leader === -1 || source === 'isr' ? -1 : leaderEpoch,
+    staleLeaderEpoch: nextStaleLeaderEpoch(partition, leaderChange),
+    lostFromEpoch,
+    lostToEpoch,
+    keptEpochs,
+  }
+}
+
+function nextStaleLeaderEpoch(
+  { staleLeaderEpoch, leaderEpoch: before }: PartitionImage,
+  leaderChange: LeaderChange,
+): number {
+  const { leader, leaderEpoch, source, hasOlderCopy, allInSync } = leaderChange
+  if (source === 'unclean' || allInSync) return 0
+  const hasLed = staleLeaderEpoch > 0 && staleLeaderEpoch <= before
+  if (hasLed) return staleLeaderEpoch
+  if (leader === -1) return hasOlderCopy || staleLeaderEpoch > 0 ? leaderEpoch + 1 : 0
+  return source === 'doubt' ? leaderEpoch : 0
+}
+
+function nextLostEpochs(
+  { lostFromEpoch, lostToEpoch, keptEpochs }: PartitionImage,
+  { source, leaderEpoch, lostFromEpoch: from }: LeaderChange,
+): Omit<Lineage, 'lastNonIsrElectionEpoch' | 'staleLeaderEpoch'> {
+  if (source === 'unclean') return { lostFromEpoch: 0, lostToEpoch: leaderEpoch, keptEpochs: [] }
+  if (from === null || source === 'isr') return { lostFromEpoch: -1, lostToEpoch: -1, keptEpochs }
+  if (lostToEpoch === 0) return { lostFromEpoch: from, lostToEpoch: leaderEpoch, keptEpochs: [] }
+  const kept = [...keptEpochs, { from: lostToEpoch, to: from }]
+    .map((range): EpochRange => ({ from: range.from, to: Math.min(range.to, from) }))
+    .filter((range) => range.from < range.to)
+  return { lostFromEpoch: Math.min(lostFromEpoch, from), lostToEpoch: leaderEpoch, keptEpochs: kept.slice(-MAX_KEPT) }
+}
+
+/** Whether an election has discarded the records of this leader epoch. The epoch of an empty log is -1. */
+export function isLost(partition: PartitionImage, epoch: number): boolean {
+  const { lostFromEpoch, lostToEpoch, keptEpochs, leaderRecovery } = partition
+  if (epoch === -1) return leaderRecovery === 'recovering'
+  return (
+    epoch >= lostFromEpoch && epoch < lostToEpoch && !keptEpochs.some(({ from, to }) => epoch >= from && epoch < to)
+  )
+}

@@ -1,0 +1,35 @@
+import type { Uuid } from '@millrace/base'
+import { type PartitionImage, UNASSIGNED } from '../image/image.ts'
+
+/** What a partition tracks about replicas outside the ISR, until they are in sync again. */
+export type OutOfSyncReplicas = Pick<PartitionImage, 'uncompared' | 'rebuilding'>
+
+/** What a change of a partition means for its replicas. */
+export interface OutOfSyncChange {
+  readonly isr: readonly number[]
+  /** The directory of each replica after the change. */
+  readonly directories: readonly Uuid[]
+  /** The brokers whose replicas turn out to be stale copies. */
+  readonly older: readonly number[]
+  /** The change elects a leader that may be a stale copy. */
+  readonly becomesSuspect: boolean
+  /** The partition is suspect after the change. */
+  readonly isSuspect: boolean
+}
+
+/** `partition` has the replicas as they are after the change, and everything else as it was before. */
+export function nextOutOfSync(partition: PartitionImage, change: OutOfSyncChange): OutOfSyncReplicas {
+  const { isr, directories, older, becomesSuspect, isSuspect } = change
+  const outside = partition.replicas.filter((broker) => !isr.includes(broker))
+  const isEmptied = (broker: number): boolean => {
+    const at = partition.replicas.indexOf(broker)
+    const [before, after] = [partition.directories[at], directories[at]]
+    return before !== after && before !== UNASSIGNED && after !== UNASSIGNED
+  }
+  return {
+    uncompared: isSuspect ? outside.filter((broker) => becomesSuspect || partition.uncompared.includes(broker)) : [],
+    rebuilding: outside.filter(
+      (broker) => partition.rebuilding.includes(broker) || older.includes(broker) || isEmptied(broker),
+    ),
+  }
+}

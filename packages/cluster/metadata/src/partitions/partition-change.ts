@@ -1,0 +1,389 @@
+import type { Uuid } from '@millrace/base'
+import { fastPathIsr, keepsWaiting } from './common-changes.ts'
+import { nextOutOfSync } from './out-of-sync.ts'
+import { type PartitionImage, UNASSIGNED } from '../image/image.ts'
+import { nextLineage, type LeaderChange } from './leader-lineage.ts'
+import {
+  withAssignment,
+  isReassigning,
+  neededInSync,
+  originalReplicas,
+  stableAssignment,
+  targetReplicas,
+} from '../placement/reassignment.ts'
+import type { MetadataRecord } from '../records/records.ts'
+import type { RequestedChange, ElectionContext } from './requested-change.ts'
+
+/*
+ * This file decides what a requested change of a partition means for the ISR, the eligible leader replicas (ELR) and the leader; every
+ * decision about them is made here.
+ *
+ * The ELR (KIP-966) has the replicas that left the ISR when it became, or already was, smaller than min.insync.replicas. The high watermark
+ * does not move in this state, so these replicas have every acknowledged record and may lead without loss. While the ISR has the minimum
+ * size the ELR is empty.
+ *
+ * The ISR has only eligible replicas and may become empty. Then the partition has no leader, and only a member of the ELR can become leader
+ * without loss. If all replicas are known to be blank, nothing was ever committed, and any of them may lead.
+ *
+ * A reassignment completes with the change that makes the whole target in sync, in the same record: the replicas to remove leave, and if one of
+ * them was the leader another one is elected.
+ */
+
+interface NextState {
+  isr: readonly number[]
+  elr: readonly number[]
+  lastKnownElr: readonly number[]
+  directories: readonly Uuid[]
+  leader: number
+  /** How a leader was elected that is not known to be complete. */
+  fallback: 'doubt' | 'unclean' | null
+}
+
+const NONE: ReadonlySet<number> = new Set()
+const EMPTY: readonly number[] = []
+
+/** The record of the change; null if nothing changes. */
+export function buildPartitionChange(
+  partition: PartitionImage,
+  requested: RequestedChange,
+  context: ElectionContext,
+): MetadataRecord | null {
+  if (keepsWaiting(partition, requested, context)) return null
+  const isr = fastPathIsr(partition, requested, context)
+  return isr === null
+    ? buildGeneralChange(partition, requested, context)
+    : buildFastPathChange(partition, isr, requested, context)
+}
+
+// oxlint-disable-next-line max-params -- those of `buildPartitionChange`, and the ISR.
+function buildFastPathChange(
+  partition: PartitionImage,
+  isr: readonly number[],
+  requested: RequestedChange,
+  context: ElectionContext,
+): MetadataRecord | null {
+  const leader = leaderWithin(partition, isr, requested)
+  const isEnough = isr.length >= neededInSync(partition, context.minIsr)
+  const elr = isEnough ? EMPTY : computeElr(partition, isr, completeReplicas(partition, requested), context)
+  const moved = leader !== partition.leader
+  const newIsr = unlessSame(isr, partition.isr)
+  const newElr = unlessSame(elr, partition.elr)
+  if (!moved && newIsr === null && newElr === null) return null
+  return {
+    name: 'partitionChange',
+    value: {
+      topicId: partition.topicId,
+      partition: partition.partition,
+      leader,
+      leaderEpoch: partition.leaderEpoch + (moved ? 1 : 0),
+      partitionEpoch: partition.partitionEpoch + 1,
+      leaderRecovery: 0,
+      isr: newIsr,
+      elr: newElr,
+      lastKnownElr: null,
+      directories: null,
+      replicas: null,
+      addingReplicas: null,
+      removingReplicas: null,
+      lastNonIsrElectionEpoch: -1,
+      lostFromEpoch: -1,
+      lostToEpoch: -1,
+      keptEpochs: partition.keptEpochs,
+      staleLeaderEpoch: 0,
+      uncompared: EMPTY,
+      rebuilding: EMPTY,
+    },
+  }
+}
+
+/** {@link buildPartitionChange} without its shortcuts. */
+export function buildGeneralChange(
+  partition: PartitionImage,
+  requested: RequestedChange,
+  context: ElectionContext,
+): MetadataRecord | null {
+  const { next, outcome } = applyChange(partition, requested, context)
+  if (outcome.leader !== -1) outcome.directories = currentDirectories(next, outcome, context)
+  const unclean = outcome.fallback === 'unclean'
+  const allInSync = outcome.isr.length === next.replicas.length
+  const recovering = !allInSync && (unclean || partition.leaderRecovery === 'recovering')
+  const changed = {
+    isr: unlessSame(outcome.isr, partition.isr),
+    elr: unlessSame(outcome.elr, partition.elr),
+    lastKnownElr: unlessSame(outcome.lastKnownElr, partition.lastKnownElr),
+    directories: unlessSame(outcome.directories, partition.directories),
+    replicas: unlessSame(next.replicas, partition.replicas),
+    addingReplicas: unlessSame(next.addingReplicas, partition.addingReplicas),
+    removingReplicas: unlessSame(next.removingReplicas, partition.removingReplicas),
+  }
+  const moved = outcome.leader !== partition.leader
+  const recovery = recovering !== (partition.leaderRecovery === 'recovering')
+  // An unclean election begins a new leader epoch even if the leader stays, because its log may have been truncated. So does the removal of
+  // a replica: if that replica is added again with an empty log, its old acknowledgements must not count.
+  const revokesAcks = requested.revokesAcks === true
+  const anew = moved || unclean || revokesAcks || partition.replicas.some((broker) => !next.replicas.includes(broker))
+  const leaderEpoch = partition.leaderEpoch + (anew ? 1 : 0)
+  const restored = outcome.lastKnownElr.filter((broker) => isRestored(next, broker, context))
+  const { leader, source, lostFromEpoch } = toLeaderChange(partition, requested, outcome)
+  const hasOlderCopy = requested.outdated !== undefined || restored.length > 0
+  // Each field is named here and below, because spreading objects takes longer than the decision.
+  const line = nextLineage(partition, { leader, source, lostFromEpoch, hasOlderCopy, leaderEpoch, allInSync })
+  const copies = nextOutOfSync(next, {
+    isr: outcome.isr,
+    directories: outcome.directories,
+    older: [
+      ...(requested.restored ?? NONE),
+      ...restored,
+      ...(requested.outdated === undefined ? [] : [partition.leader]),
+    ],
+    becomesSuspect: outcome.fallback === 'doubt',
+    isSuspect: line.staleLeaderEpoch > 0,
+  })
+  const isSameCopies = unlessSame(copies.rebuilding, partition.rebuilding) === null
+  const isSame =
+    !moved && !revokesAcks && !recovery && line.staleLeaderEpoch === partition.staleLeaderEpoch && isSameCopies
+  if (isSame && Object.values(changed).every((list) => list === null)) return null
+  return {
+    name: 'partitionChange',
+    value: {
+      topicId: partition.topicId,
+      partition: partition.partition,
+      leader: outcome.leader,
+      leaderEpoch,
+      partitionEpoch: partition.partitionEpoch + 1,
+      leaderRecovery: recovering ? 1 : 0,
+      isr: changed.isr,
+      elr: changed.elr,
+      lastKnownElr: changed.lastKnownElr,
+      directories: changed.directories,
+      replicas: changed.replicas,
+      addingReplicas: changed.addingReplicas,
+      removingReplicas: changed.removingReplicas,
+      lastNonIsrElectionEpoch: line.lastNonIsrElectionEpoch,
+      lostFromEpoch: line.lostFromEpoch,
+      lostToEpoch: line.lostToEpoch,
+      keptEpochs: line.keptEpochs,
+      staleLeaderEpoch: line.staleLeaderEpoch,
+      uncompared: copies.uncompared,
+      rebuilding: copies.rebuilding,
+    },
+  }
+}
+
+function toLeaderChange(
+  partition: PartitionImage,
+  requested: RequestedChange,
+  outcome: NextState,
+): Pick<LeaderChange, 'leader' | 'source' | 'lostFromEpoch'> {
+  const { leader, fallback } = outcome
+  return {
+    leader,
+    source: fallback ?? ((requested.isr ?? partition.isr).includes(leader) ? 'isr' : 'elr'),
+    lostFromEpoch: requested.outdated?.lostFromEpoch ?? null,
+  }
+}
+
+/**
+ * Makes the requested change, and completes the reassignment if its whole target is in sync now. It does not complete with the election of a leader
+ * that is not known to be complete, unless the replicas to remove are lost: they may have records that it lacks. Nor does it complete while
+ * it would remove what may be the best copy.
+ */
+function applyChange(
+  partition: PartitionImage,
+  requested: RequestedChange,
+  context: ElectionContext,
+): { next: PartitionImage; outcome: NextState } {
+  const next = requested.assignment === undefined ? partition : withAssignment(partition, requested.assignment)
+  const outcome = decide(next, requested, context)
+  const target = targetReplicas(next)
+  if (!isReassigning(next) || !target.every((broker) => outcome.isr.includes(broker))) return { next, outcome }
+  if (next.removingReplicas.some((broker) => !outcome.isr.includes(broker) && mayBeBestReplica(next, broker, context)))
+    return { next, outcome }
+  const moved = withAssignment(next, stableAssignment(target))
+  if (outcome.fallback !== null) {
+    const directory = (broker: number): Uuid => outcome.directories[next.replicas.indexOf(broker)] as Uuid
+    if (next.removingReplicas.some((broker) => context.hasDirectory(broker, directory(broker))))
+      return { next, outcome }
+    return { next: moved, outcome: { ...outcome, directories: target.map(directory) } }
+  }
+  const isr = outcome.isr.filter((broker) => target.includes(broker))
+  return { next: moved, outcome: decide(moved, { ...requested, isr }, context) }
+}
+
+/** Whether this replica of a suspect partition may have acknowledged records that the leader lacks. */
+export function mayBeBestReplica(
+  partition: PartitionImage,
+  broker: number,
+  context: Pick<ElectionContext, 'hasDirectory'>,
+): boolean {
+  const directory = partition.directories[partition.replicas.indexOf(broker)] as Uuid
+  return partition.uncompared.includes(broker) && context.hasDirectory(broker, directory)
+}
+
+function decide(partition: PartitionImage, requested: RequestedChange, context: ElectionContext): NextState {
+  const { directories } = partition
+  const directoryOf = (broker: number): Uuid => directories[partition.replicas.indexOf(broker)] as Uuid
+  const alive = (broker: number): boolean => context.eligible(broker, directoryOf(broker))
+  const withSpace = (brokers: readonly number[]): readonly number[] => {
+    const withFreeSpace = brokers.filter((broker) => context.hasSpace(broker, directoryOf(broker)))
+    return withFreeSpace.length > 0 ? withFreeSpace : brokers
+  }
+  // A replica on a full disk cannot append records, as leader or as follower. If it is the last one, clients can still read from it.
+  const isr = withSpace((requested.isr ?? partition.isr).filter(alive))
+  const complete = completeReplicas(partition, requested)
+  const ledBy = (leader: number, members: readonly number[]): NextState => {
+    const elr = computeElr(partition, members, complete, context)
+    return { isr: members, elr, lastKnownElr: EMPTY, directories, leader, fallback: null }
+  }
+  const able = (requested.resignsTo ?? []).filter(
+    (broker) => partition.replicas.includes(broker) && alive(broker) && context.hasSpace(broker, directoryOf(broker)),
+  )
+  const heir = able.find((broker) => partition.elr.includes(broker))
+  if (heir !== undefined && able.length >= neededInSync(partition, context.minIsr)) return ledBy(heir, [heir])
+  if (isr.length > 0) return ledBy(leaderWithin(partition, isr, requested), isr)
+  const [newLeader] = withSpace(complete.filter(alive))
+  if (newLeader !== undefined) return ledBy(newLeader, [newLeader])
+  return withoutCleanLeader(partition, requested, context, { complete, alive, withSpace })
+}
+
+/** Every replica that was in the ISR or ELR until now has all acknowledged records. */
+function completeReplicas(
+  { replicas, isr, elr }: PartitionImage,
+  { untrusted = NONE }: RequestedChange,
+): readonly number[] {
+  return replicas.filter((broker) => (isr.includes(broker) || elr.includes(broker)) && !untrusted.has(broker))
+}
+
+function leaderWithin(partition: PartitionImage, isr: readonly number[], requested: RequestedChange): number {
+  const preferred = partition.replicas[0] as number
+  if (requested.election === 'preferred' && isr.includes(preferred)) return preferred
+  if (isr.includes(partition.leader)) return partition.leader
+  return partition.replicas.find((broker) => isr.includes(broker)) as number
+}
+
+function computeElr(
+  partition: PartitionImage,
+  isr: readonly number[],
+  complete: readonly number[],
+  context: ElectionContext,
+): readonly number[] {
+  return isr.length >= neededInSync(partition, context.minIsr) ? [] : complete.filter((broker) => !isr.includes(broker))
+}
+
+interface Candidates {
+  readonly complete: readonly number[]
+  alive(broker: number): boolean
+  /** Those of these brokers that have free space; all of them if none has. */
+  withSpace(brokers: readonly number[]): readonly number[]
+}
+
+function withoutCleanLeader(
+  partition: PartitionImage,
+  requested: RequestedChange,
+  context: ElectionContext,
+  candidates: Candidates,
+): NextState {
+  const { complete, alive, withSpace } = candidates
+  const directories = partition.directories.map((one, at) =>
+    requested.blank?.has(partition.replicas[at] as number) ? UNASSIGNED : one,
+  )
+  // If no replica ever had a record, nothing was committed.
+  const unwritten = directories.every((one) => one === UNASSIGNED)
+  const untrusted = requested.untrusted ?? NONE
+  const successor = requested.outdated?.successor
+  const ledLast = partition.isr.length > 0 ? [partition.leader] : partition.lastKnownElr
+  const lastKnown = (successor === undefined ? ledLast : [successor]).filter(
+    (broker) => !(requested.damaged ?? NONE).has(broker),
+  )
+  // If no replica is known to be complete, the last known leader is the best choice (KIP-966).
+  const last = complete.length === 0 ? lastKnown.find((broker) => alive(broker) && !untrusted.has(broker)) : undefined
+  const forced = requested.election === 'unclean'
+  const mayLose = forced || context.uncleanElection
+  const running = oldestFirst(partition).filter((one) => alive(one) && !untrusted.has(one))
+  const any = mayLose ? withSpace(running)[0] : undefined
+  // The records that a stale copy lacks are not discarded as long as other replicas may have them, see `replaceLeaders`.
+  const isBackup = last !== undefined && last !== successor && isRestored(partition, last, context)
+  const isOlderCopy = last !== undefined && (last === successor || isBackup || partition.staleLeaderEpoch > 0)
+  const holders = partition.replicas.filter((broker, at) => context.hasDirectory(broker, directories[at] as Uuid))
+  // What a leader accepts is lost if another replica turns out to have more. So all must be running, and one that was not restored is preferred.
+  const isWaiting = isBackup && !mayLose && !holders.every(alive)
+  const intact = running.find((broker) => holders.includes(broker) && isIntact(partition, broker, context))
+  const newLeader =
+    (isWaiting ? undefined : isBackup ? (intact ?? last) : last) ??
+    any ??
+    (forced || unwritten ? emptyReplica(partition, directories, context, forced ? untrusted : NONE) : undefined)
+  if (newLeader === undefined)
+    return { isr: [], elr: complete, lastKnownElr: lastKnown, directories, leader: -1, fallback: null }
+  return {
+    isr: [newLeader],
+    elr: [],
+    lastKnownElr: [],
+    directories: directories.map((one, at) =>
+      partition.replicas[at] === newLeader ? context.currentDirectory(newLeader, one) : one,
+    ),
+    leader: newLeader,
+    fallback: unwritten ? null : isOlderCopy ? 'doubt' : 'unclean',
+  }
+}
+
+/** Controllers of earlier releases record no doubt, only the outdated directory. */
+function isRestored(partition: PartitionImage, broker: number, context: ElectionContext): boolean {
+  const { staleLeaderEpoch, rebuilding, directories, replicas } = partition
+  if (staleLeaderEpoch > 0 && rebuilding.includes(broker)) return true
+  return context.outdated(broker, directories[replicas.indexOf(broker)] as Uuid)
+}
+
+/** Whether a replica outside ISR and ELR has no known defect, except that it may be behind. */
+function isIntact(partition: PartitionImage, broker: number, context: ElectionContext): boolean {
+  const { rebuilding, addingReplicas } = partition
+  return !rebuilding.includes(broker) && !addingReplicas.includes(broker) && !isRestored(partition, broker, context)
+}
+
+/** The replicas that an unclean election tries first, up to and including `broker`. */
+export function triedUntil(partition: PartitionImage, broker: number): ReadonlySet<number> {
+  const order = oldestFirst(partition)
+  return new Set(order.slice(0, order.indexOf(broker) + 1))
+}
+
+/** The replicas, those with the most records first: those that are being rebuilt come late, and those that are being added last. */
+function oldestFirst(partition: PartitionImage): readonly number[] {
+  const origin = originalReplicas(partition)
+  const isRebuilding = (broker: number): boolean => partition.rebuilding.includes(broker)
+  return [
+    ...origin.filter((broker) => !isRebuilding(broker)),
+    ...origin.filter(isRebuilding),
+    ...partition.addingReplicas,
+  ]
+}
+
+/**
+ * A replica that lost its directory would lead with an empty log. If the partition was ever written to, only an operator may request this.
+ */
+function emptyReplica(
+  partition: PartitionImage,
+  directories: readonly Uuid[],
+  context: ElectionContext,
+  tried: ReadonlySet<number>,
+): number | undefined {
+  return oldestFirst(partition).find((broker) => {
+    if (tried.has(broker)) return false
+    const directory = directories[partition.replicas.indexOf(broker)] as Uuid
+    return context.eligible(broker, context.currentDirectory(broker, directory))
+  })
+}
+
+/**
+ * If the partition has a leader, replicas in lost directories get another one. A replica in the ISR or ELR keeps its directory and waits
+ * for it.
+ */
+function currentDirectories(partition: PartitionImage, outcome: NextState, context: ElectionContext): readonly Uuid[] {
+  return outcome.directories.map((directory, at) => {
+    const broker = partition.replicas[at] as number
+    const waits = outcome.isr.includes(broker) || outcome.elr.includes(broker)
+    return waits ? directory : context.currentDirectory(broker, directory)
+  })
+}
+
+function unlessSame<T>(next: readonly T[], old: readonly T[]): readonly T[] | null {
+  return next.length === old.length && next.every((one, at) => one === old[at]) ? null : next
+}

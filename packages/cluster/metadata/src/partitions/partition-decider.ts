@@ -1,0 +1,110 @@
+import type { Uuid } from '@millrace/base'
+import type { Properties } from '@millrace/settings'
+import { DirectoryPlacement } from '../placement/directory-placement.ts'
+import { buildPartitionChange } from './partition-change.ts'
+import type { ElectionContext, RequestedChange } from './requested-change.ts'
+import { type BrokerImage, type ConfigResource, type PartitionImage } from '../image/image.ts'
+import { isOffline } from '../brokers/offline-directories.ts'
+import type { MetadataRecord } from '../records/records.ts'
+import { effectiveMinIsr, allowsUncleanElection } from '../configs/settings.ts'
+import type { ImageState } from '../image/state.ts'
+
+/** A change that is being decided, so that its effects on partitions are computed as if it were already made. */
+export interface PendingChange {
+  readonly brokers?: readonly BrokerImage[]
+  /** The new settings of a resource; null if they do not change. */
+  settings?(kind: ConfigResource['kind'], name: string): Properties | null
+}
+
+/** Computes the changes of many partitions. Brokers and settings are looked up once. */
+export class PartitionDecider {
+  private readonly state: ImageState
+  private readonly properties: Properties
+  private readonly directories: DirectoryPlacement
+  private readonly pending: PendingChange
+  private readonly pendingBrokers: ReadonlyMap<number, BrokerImage>
+  /** Topics without settings of their own share one entry. */
+  private readonly bySettings = new Map<Properties, ElectionContext>()
+
+  constructor(state: ImageState, properties: Properties, pending: PendingChange = {}) {
+    this.state = state
+    this.properties = properties
+    this.pending = pending
+    this.directories = new DirectoryPlacement(state)
+    this.pendingBrokers = new Map(pending.brokers?.map((broker) => [broker.id, broker]))
+  }
+
+  change(partition: PartitionImage, requested: RequestedChange): MetadataRecord | null {
+    const record = buildPartitionChange(partition, requested, this.electionContext(partition.topic))
+    if (record?.name !== 'partitionChange' || record.value.directories === null) return record
+    const replicas = record.value.replicas ?? partition.replicas
+    for (const [at, directory] of record.value.directories.entries())
+      if (!partition.directories.includes(directory)) this.directories.count(replicas[at] as number, directory)
+    return record
+  }
+
+  broker(id: number): BrokerImage | undefined {
+    return this.pendingBrokers.get(id) ?? this.state.brokers.get(id)
+  }
+
+  eligible(id: number, directory: Uuid): boolean {
+    const broker = this.broker(id)
+    return broker !== undefined && isActive(broker) && broker.directories.includes(directory)
+  }
+
+  /** Whether the disk of this directory has free space. */
+  hasSpace(id: number, directory: Uuid): boolean {
+    return this.broker(id)?.fullDirectories.includes(directory) !== true
+  }
+
+  /** Whether the broker is registered and still has this directory, online or not. */
+  hasDirectory(id: number, directory: Uuid): boolean {
+    const broker = this.broker(id)
+    return broker !== undefined && (broker.directories.includes(directory) || isOffline(broker, directory))
+  }
+
+  /** Whether a partition waits for this broker to be active: it has no leader, or the broker's replica needs a directory. */
+  waitsFor({ leader, replicas, directories }: PartitionImage, id: number): boolean {
+    return leader === -1 || !this.hasDirectory(id, directories[replicas.indexOf(id)] as Uuid)
+  }
+
+  private currentDirectory(id: number, directory: Uuid): Uuid {
+    const broker = this.broker(id)
+    if (broker === undefined || broker.directories.length === 0 || broker.directories.includes(directory))
+      return directory
+    if (isOffline(broker, directory)) return directory
+    return this.directories.peek(broker)
+  }
+
+  private electionContext(topic: string): ElectionContext {
+    const own = this.settings('topic', topic)
+    const known = this.bySettings.get(own)
+    if (known !== undefined) return known
+    const clusterWide = this.settings('broker', '')
+    const context: ElectionContext = {
+      eligible: (id, directory) => this.eligible(id, directory),
+      outdated: (id, directory) => this.broker(id)?.outdated.includes(directory) ?? false,
+      hasDirectory: (id, directory) => this.hasDirectory(id, directory),
+      hasSpace: (id, directory) => this.hasSpace(id, directory),
+      currentDirectory: (id, directory) => this.currentDirectory(id, directory),
+      minIsr: effectiveMinIsr(own, clusterWide),
+      uncleanElection: allowsUncleanElection(own, clusterWide, this.properties),
+    }
+    this.bySettings.set(own, context)
+    return context
+  }
+
+  private settings(kind: 'topic' | 'broker', name: string): Properties {
+    return this.pending.settings?.(kind, name) ?? this.state.configs({ kind, name })
+  }
+}
+
+/** Whether a directory of this broker has space for new replicas. */
+export function takesReplicas({ directories, fullDirectories }: BrokerImage): boolean {
+  return directories.length > fullDirectories.length
+}
+
+/** Whether a broker may lead partitions: it is not fenced and not shutting down. */
+export function isActive(broker: BrokerImage): boolean {
+  return !broker.fenced && !broker.shuttingDown
+}

@@ -1,0 +1,68 @@
+import { type PartitionImage, UNASSIGNED } from '../image/image.ts'
+
+/**
+ * The replicas of a partition, also during a reassignment (KIP-455). Then `replicas` has the target in its order, followed by the replicas
+ * to remove, so the first one is the future preferred leader. The reassignment completes when the whole target is in sync.
+ */
+export interface Assignment {
+  readonly replicas: readonly number[]
+  readonly addingReplicas: readonly number[]
+  readonly removingReplicas: readonly number[]
+}
+
+/** Whether a reassignment of this partition is in progress. */
+export function isReassigning({ addingReplicas, removingReplicas }: PartitionImage): boolean {
+  return addingReplicas.length > 0 || removingReplicas.length > 0
+}
+
+/** The replicas after the reassignment; without one, the current replicas. */
+export function targetReplicas({ replicas, removingReplicas }: PartitionImage): readonly number[] {
+  return without(replicas, removingReplicas)
+}
+
+/** The replicas before the reassignment. Their order may differ from the original one, which Kafka's records do not keep. */
+export function originalReplicas({ replicas, addingReplicas }: PartitionImage): readonly number[] {
+  return without(replicas, addingReplicas)
+}
+
+/**
+ * The assignment during a reassignment to `target`. New replicas of an earlier reassignment that are not in this target are removed at
+ * once.
+ */
+export function beginReassignment(partition: PartitionImage, target: readonly number[]): Assignment {
+  const origin = originalReplicas(partition)
+  const removingReplicas = without(origin, target)
+  return { replicas: [...target, ...removingReplicas], addingReplicas: without(target, origin), removingReplicas }
+}
+
+/** The assignment without a reassignment in progress. */
+export function stableAssignment(replicas: readonly number[]): Assignment {
+  return { replicas, addingReplicas: [], removingReplicas: [] }
+}
+
+/** The partition with another assignment. Removed replicas leave the ISR and the ELR. */
+export function withAssignment(partition: PartitionImage, assignment: Assignment): PartitionImage {
+  const stays = (broker: number): boolean => assignment.replicas.includes(broker)
+  return {
+    ...partition,
+    ...assignment,
+    directories: assignment.replicas.map(
+      (broker) => partition.directories[partition.replicas.indexOf(broker)] ?? UNASSIGNED,
+    ),
+    isr: partition.isr.filter(stays),
+    elr: partition.elr.filter(stays),
+    lastKnownElr: partition.lastKnownElr.filter(stays),
+  }
+}
+
+/**
+ * How many replicas must be in sync before records are committed: min.insync.replicas, or all replicas if there are fewer. Replicas that
+ * are being added do not count. Otherwise a partition with few replicas could not be written to until the new ones have caught up.
+ */
+export function neededInSync(partition: PartitionImage, minInsyncReplicas: number): number {
+  return Math.max(1, Math.min(minInsyncReplicas, partition.replicas.length - partition.addingReplicas.length))
+}
+
+function without(brokers: readonly number[], others: readonly number[]): readonly number[] {
+  return others.length === 0 ? brokers : brokers.filter((broker) => !others.includes(broker))
+}

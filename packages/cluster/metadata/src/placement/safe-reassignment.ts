@@ -1,0 +1,72 @@
+import { ErrorCode } from '@millrace/base'
+import { type PartitionImage, UNASSIGNED } from '../image/image.ts'
+import { Rejected } from '../outcome.ts'
+import { mayBeBestReplica } from '../partitions/partition-change.ts'
+import type { PartitionDecider } from '../partitions/partition-decider.ts'
+import { type Assignment, withAssignment, beginReassignment } from './reassignment.ts'
+import type { MetadataRecord, RecordValue } from '../records/records.ts'
+
+/** As {@link reassign}, but it may elect the new preferred leader, and returns null instead of throwing. */
+export function reassignmentRecord(
+  decider: PartitionDecider,
+  partition: PartitionImage,
+  { to, elects }: { readonly to: readonly number[]; readonly elects: boolean },
+): MetadataRecord | null {
+  const assignment = beginReassignment(partition, to)
+  try {
+    const record = reassign(decider, partition, assignment)
+    return elects ? decider.change(partition, { assignment, election: 'preferred' }) : record
+  } catch (error) {
+    if (error instanceof Rejected) return null
+    throw error
+  }
+}
+
+/** The record of a new assignment; null if nothing changes. Throws `Rejected` if it could lose records or leave no leader. */
+export function reassign(
+  decider: PartitionDecider,
+  partition: PartitionImage,
+  assignment: Assignment,
+): MetadataRecord | null {
+  checkDropped(partition, assignment)
+  checkCompared(decider, partition, assignment)
+  const record = decider.change(partition, { assignment })
+  const change = record?.value as RecordValue<'partitionChange'> | undefined
+  if (change !== undefined) checkSuccessor(partition, change.leader)
+  return record
+}
+
+/** A leader is replaced only by a replica with all acknowledged records, even if the topic allows unclean elections. */
+function checkSuccessor({ leader, isr, elr }: PartitionImage, successor: number): void {
+  if (leader === -1 || isr.includes(successor) || elr.includes(successor)) return
+  throw new Rejected(
+    ErrorCode.INVALID_REPLICA_ASSIGNMENT,
+    'the partition would have no leader with all records: wait until another replica is in sync',
+  )
+}
+
+/** Rejects the removal of a replica that may be the last complete one. A replica without a directory never had records. */
+function checkDropped(partition: PartitionImage, assignment: Assignment): void {
+  const next = withAssignment(partition, assignment)
+  if (next.isr.length > 0 || next.elr.length > 0) return
+  const lost = partition.replicas.filter(
+    (broker, at) => !next.replicas.includes(broker) && partition.directories[at] !== UNASSIGNED,
+  )
+  if (lost.length === 0) return
+  throw new Rejected(
+    ErrorCode.INVALID_REPLICA_ASSIGNMENT,
+    `this would remove the replica of broker ${lost.join(' or ')}, which may be the only one with all records: wait until another replica is in sync`,
+  )
+}
+
+/** Replicas that an earlier reassignment has added are removed at once, so the request cannot wait for them. */
+function checkCompared(decider: PartitionDecider, partition: PartitionImage, { replicas }: Assignment): void {
+  const best = partition.replicas.find(
+    (broker) => !replicas.includes(broker) && mayBeBestReplica(partition, broker, decider),
+  )
+  if (best === undefined) return
+  throw new Rejected(
+    ErrorCode.INVALID_REPLICA_ASSIGNMENT,
+    `this would remove the replica of broker ${best}, which may have records that the leader lacks since a restore: wait until it is in sync, or unregister that broker`,
+  )
+}

@@ -1,0 +1,102 @@
+// Millrace 0.1 has no records for tables and log starts. It stores them as the settings of brokers that do not exist,
+// which no client can name, and so does a cluster until it is finalized. Only this file knows that form. An image reads
+// both forms into the same state, so the single record of a finalization converts everything at once.
+import type { ClusterImage } from '../image/image.ts'
+import { hasMark, levelOfFeature, levelOfRecord, metadataLevel, SECURITY_RECORDS, supports } from './levels.ts'
+import { type MetadataRecord, rowRecord } from './records.ts'
+import { type RowChange, type TableName, type TableRows } from './table-records.ts'
+
+const BROKER_RESOURCE = 4
+const LOG_START = 'log start '
+
+/** How a row is stored as a setting. */
+interface SettingForm<Row> {
+  /** This prefix followed by the key of the row is `RESOURCE:SETTING`. */
+  readonly prefix: string
+  format(row: Row): string
+  parse(text: string): Row
+}
+
+function json<Row>(prefix: string): SettingForm<Row> {
+  return { prefix, format: (row) => JSON.stringify(row), parse: (text) => JSON.parse(text) as Row }
+}
+
+function field<K extends string, V>(prefix: string, name: K, parse: (text: string) => V): SettingForm<Record<K, V>> {
+  return { prefix, format: (row) => String(row[name]), parse: (text) => ({ [name]: parse(text) }) as Record<K, V> }
+}
+
+/** The tables that 0.1 has. The others get rows only in a finalized cluster. */
+type OldTable = Exclude<TableName, 'topicDeletion' | 'undeletedTopic'>
+
+const FORMS: { readonly [N in OldTable]: SettingForm<TableRows[N]> } = {
+  backupDefault: field('founding:backups', 'coversAllTopics', (text) => text === 'true'),
+  loginSecret: field('logins:login.secret', 'secret', String),
+  removedUser: { prefix: 'removed users:', format: () => '', parse: () => ({}) },
+  logDir: json('log-dirs/'),
+  balancerStatus: json('balancer:status'),
+  balancerRate: field('balancer:rate', 'bytesPerSecond', Number),
+  balancerLostBroker: field('balancer:lost/', 'brokerId', Number),
+  balancerMove: json('balancer:move/'),
+  balancerAudit: json('balancer-notes:'),
+  tierLocation: field('tier-locations:', 'location', String),
+  tierGeneration: field('tier-generation:generation', 'generation', Number),
+  tierHolds: {
+    prefix: 'held objects:',
+    format: ({ holds }) => JSON.stringify(holds),
+    parse: (text) => ({ holds: JSON.parse(text) as TableRows['tierHolds']['holds'] }),
+  },
+  restoreAttempt: field('restore:attempt', 'attempt', String),
+  restoreSource: json('restore:source'),
+  restoreTopicSource: json('restore:topic '),
+}
+
+export const OLD_TABLES = Object.keys(FORMS) as readonly OldTable[]
+
+/** The records of a decision as this cluster writes them to its log. Every decision passes through here. */
+export function recordsToWrite(image: ClusterImage, records: readonly MetadataRecord[]): readonly MetadataRecord[] {
+  const [first] = records
+  if (first === undefined) return records
+  const level = first.name === 'finalizedLevel' ? first.value.level : metadataLevel(image)
+  const written = records.map((record) => recordAtLevel(record, level))
+  const security = levelOfFeature('security')
+  const needsMark = !hasMark(image, SECURITY_RECORDS) && records.some(({ name }) => levelOfRecord(name) === security)
+  return needsMark ? [SECURITY_RECORDS, ...written] : written
+}
+
+/** The form of a record in a cluster at this level. */
+export function recordAtLevel(record: MetadataRecord, level: number): MetadataRecord {
+  return supports(level, 'stateRecords') ? typedForm(record) : settingForm(record)
+}
+
+/** The record for which a setting stands. A real setting, and any other record, is returned as it is. */
+export function typedForm(record: MetadataRecord): MetadataRecord {
+  if (record.name !== 'config' || record.value.resourceKind !== BROKER_RESOURCE) return record
+  const { resourceName, name, value } = record.value
+  if (resourceName.startsWith(LOG_START)) {
+    const [topicId = '', partition] = resourceName.slice(LOG_START.length).split(' ')
+    return { name: 'logStart', value: { topicId, partition: Number(partition), offset: Number(value) } }
+  }
+  const path = `${resourceName}:${name}`
+  const table = OLD_TABLES.find((candidate) => path.startsWith(FORMS[candidate].prefix))
+  if (table === undefined) return record
+  const form = FORMS[table]
+  return rowRecord(table, path.slice(form.prefix.length), value === null ? null : form.parse(value))
+}
+
+/** The form of a record that nodes of every level accept. It is the reverse of {@link typedForm}. */
+export function settingForm(record: MetadataRecord): MetadataRecord {
+  if (record.name === 'logStart') {
+    const { topicId, partition, offset } = record.value
+    return setting(`${LOG_START}${topicId} ${partition}:offset`, String(offset))
+  }
+  if (!(record.name in FORMS)) return record
+  const form: SettingForm<unknown> = FORMS[record.name as OldTable]
+  const { key, row } = record.value as RowChange<unknown>
+  return setting(form.prefix + key, row === null ? null : form.format(row))
+}
+
+function setting(path: string, value: string | null): MetadataRecord {
+  const colon = path.indexOf(':')
+  const names = { resourceName: path.slice(0, colon), name: path.slice(colon + 1) }
+  return { name: 'config', value: { resourceKind: BROKER_RESOURCE, ...names, value } }
+}

@@ -1,0 +1,146 @@
+import { pluralize, ErrorCode, isInternalTopic, SCHEMAS_TOPIC } from '@millrace/base'
+import { firstProducerId } from '@millrace/settings'
+import { FEATURES } from '../records/features.ts'
+import type { ClusterImage, ConfigResource } from '../image/image.ts'
+import type { MachineContext } from '../context.ts'
+import { Rejected, succeeded } from '../outcome.ts'
+import { Placement } from '../placement/placement.ts'
+import { type MetadataRecord, rowRecord } from '../records/records.ts'
+import type { Decision, Outcome, RequestOf } from '../requests.ts'
+import {
+  clusterSource,
+  clusterSourceRecord,
+  staleSourceRecords,
+  restoreAttempt,
+  restoreAttemptRecord,
+  type RestoredTopic,
+} from './restore-state.ts'
+import { aclRecord, quotaRecord, scramRecord } from '../security/security-state.ts'
+import { configRecord } from '../image/snapshot.ts'
+import { claimRecords } from './tier-location.ts'
+import { checkName, newPartitions } from '../topics/topics.ts'
+import { deletionStep, incarnationRecords, openingRecords } from './undelete.ts'
+
+const CLUSTER_WIDE = { kind: 'broker', name: '' } as const
+/** More producer IDs than a cluster allocates after the oldest snapshot or restore point that it keeps. */
+const PRODUCER_ID_GAP = 1_000_000_000
+
+/** Decides one step of a restore. Each step can be repeated. */
+export function restoreMetadata(context: MachineContext, request: RequestOf<'restoreMetadata'>): Decision<Outcome> {
+  try {
+    return { records: stepRecords(context, request), response: succeeded }
+  } catch (error) {
+    return { records: [], response: Rejected.outcome(error) }
+  }
+}
+
+/** Why no restore can begin in this cluster; null if one can. The caller must check that the topic of the schemas has no records. */
+export function restoreBlocker(image: ClusterImage): string | null {
+  if (image.tierOwner === null)
+    return 'not all brokers have the same remote.log.storage.url, or some nodes run an older release'
+  if (restoreAttempt(image) !== null) return null
+  const names = Array.from(image.topics.values(), ({ name }) => name)
+  const own = names.filter((name) => !isInternalTopic(name) && name !== SCHEMAS_TOPIC)
+  if (own.length === 0) return null
+  return `it is not empty, but has ${pluralize(own.length, 'topic')} (${own.slice(0, 5).join(', ')}${own.length > 5 ? ', …' : ''})`
+}
+
+/**
+ * What a restore copies from the `lost` cluster besides its topics. Nothing that belongs to single brokers is copied. Users of the
+ * `present` cluster keep their passwords, so that the operator is not locked out. `laterOwners` counts the owners of the bucket after
+ * the lost one, each of which may have used a range of producer IDs.
+ */
+export function* restoredClusterRecords(
+  lost: ClusterImage,
+  present: ClusterImage,
+  { nowMs, laterOwners }: { readonly nowMs: number; readonly laterOwners: number },
+): Iterable<MetadataRecord> {
+  for (const [name, level] of lost.features)
+    if (FEATURES.some((feature) => feature.name === name)) yield { name: 'featureLevel', value: { name, level } }
+  const groups = Array.from(lost.configured('group').keys(), (name): ConfigResource => ({ kind: 'group', name }))
+  // The name stays behind, so that nobody mistakes a restored copy for the original cluster.
+  for (const resource of [CLUSTER_WIDE, ...groups])
+    for (const [name, value] of lost.configs(resource))
+      if (name !== 'cluster.name') yield configRecord(resource, name, value)
+  for (const [user, row] of lost.table('removedUser')) yield rowRecord('removedUser', user, row)
+  // Without a snapshot, the time is a number that counting has not reached.
+  const used =
+    lost.clusterId === null
+      ? Math.floor(nowMs)
+      : Math.max(lost.nextProducerId, firstProducerId(lost.configs(CLUSTER_WIDE)))
+  // Unlike a new range, this setting also makes brokers drop the blocks that they hold.
+  yield configRecord(CLUSTER_WIDE, 'producer.id.first', String(used + laterOwners * PRODUCER_ID_GAP))
+  for (const [user, credentials] of lost.scramUsers)
+    for (const [mechanism, credential] of credentials)
+      if (present.scramCredential(user, mechanism) === null) yield scramRecord(user, mechanism, credential)
+  for (const acl of lost.acls) yield aclRecord(acl)
+  for (const { entity, limits } of lost.quotas.values())
+    for (const [limit, value] of limits) yield quotaRecord(entity, limit, value)
+  for (const topicId of lost.purgedTieredTopics)
+    yield { name: 'deletedTieredTopic', value: { topicId, name: '', purged: true } }
+  for (const [topicId, name] of lost.deletedTieredTopics)
+    yield { name: 'deletedTieredTopic', value: { topicId, name, purged: false } }
+}
+
+function stepRecords(
+  context: MachineContext,
+  { attempt, step, records, topics }: RequestOf<'restoreMetadata'>,
+): readonly MetadataRecord[] {
+  const { state } = context
+  const current = restoreAttempt(state)
+  const missing = topics.filter(({ topicId }) => !state.topics.has(topicId))
+  if (step === 'close' || step === 'reopen' || step === 'delete')
+    return deletionStep(context, { attempt, step, records, topics })
+  if (step === 'open') return openingRecords(context, topics)
+  if (step === 'topic' || step === 'undelete') {
+    for (const { name } of missing) checkName(context, name, new Map())
+    const incarnations = step === 'undelete' ? incarnationRecords(context, missing) : []
+    return [...staleSourceRecords(state), ...records, ...incarnations, ...creationRecords(context, missing)]
+  }
+  if (step === 'begin') {
+    const blocker = restoreBlocker(state)
+    if (blocker !== null) throw new Rejected(ErrorCode.POLICY_VIOLATION, blocker)
+    return [restoreAttemptRecord(attempt), ...claimRecords(state, attempt)]
+  }
+  if (step === 'end' && current === null) return []
+  if (current !== attempt) throw new Rejected(ErrorCode.POLICY_VIOLATION, 'a later restore has replaced this one')
+  if (step === 'end') return [restoreAttemptRecord(null), clusterSourceRecord(null)]
+  const created = missing.filter((topic) => !keepsOwn(state, topic))
+  return [...records, ...creationRecords(context, created)]
+}
+
+/** An internal topic of this cluster gives way only to one that brings records. */
+function keepsOwn(image: ClusterImage, { name, records }: RestoredTopic): boolean {
+  const hasRecords = clusterSource(image) !== null || records.some((record) => record.name === 'tierHead')
+  return isInternalTopic(name) && image.topicByName(name) !== null && !hasRecords
+}
+
+function creationRecords(context: MachineContext, created: readonly RestoredTopic[]): readonly MetadataRecord[] {
+  const { state, config } = context
+  const count = created.reduce((sum, { partitions }) => sum + partitions, 0)
+  if (state.partitionCount + count > config.maxPartitions)
+    throw new Rejected(
+      ErrorCode.INVALID_PARTITIONS,
+      `the cluster may have at most ${config.maxPartitions} partitions; raise max.partitions on the controllers`,
+    )
+  context.splitter.visited += count
+  const placement = new Placement(context)
+  return created.flatMap((topic) => topicRecords(context, topic, placement))
+}
+
+/** A topic with the same name is internal or empty, and is replaced. */
+function topicRecords(context: MachineContext, topic: RestoredTopic, placement: Placement): readonly MetadataRecord[] {
+  const { topicId, name, leaderEpoch } = topic
+  const replaced = context.state.topicByName(name)
+  const assignments = placement.assign({ count: topic.partitions, factor: topic.replicationFactor, existing: [] })
+  return [
+    ...(replaced === null ? [] : [{ name: 'removeTopic', value: { topicId: replaced.id } } as const]),
+    { name: 'topic', value: { topicId, name } },
+    ...newPartitions(context, { id: topicId, name, partitions: [] }, assignments).map((record) =>
+      record.name === 'partition'
+        ? { ...record, value: { ...record.value, leaderEpoch, lastNonIsrElectionEpoch: leaderEpoch } }
+        : record,
+    ),
+    ...topic.records,
+  ]
+}

@@ -1,0 +1,16 @@
+import type { ClusterImage } from '../image/image.ts'
+import { type MetadataRecord, rowRecord } from '../records/records.ts'
+import { ONLY_ROW } from '../records/table-records.ts'
+
+/**
+ * A counter that brokers raise after they have changed the bucket, and then copy to it. Metadata with a lower generation than its bucket
+ * has lost changes. Unlike the index of the log, it does not catch up while such a cluster runs.
+ */
+export function tierGeneration(image: Pick<ClusterImage, 'table'>): number {
+  return image.table('tierGeneration').get(ONLY_ROW)?.generation ?? 0
+}
+
+/** Accepts only the successor of the current generation, so a repeated request has no effect. */
+export function generationRecords(image: ClusterImage, generation: number): MetadataRecord[] {
+  return generation === tierGeneration(image) + 1 ? [rowRecord('tierGeneration', ONLY_ROW, { generation })] : []
+}

@@ -1,0 +1,55 @@
+import { randomUuid, type Uuid } from '@millrace/base'
+import type { ClusterImage } from '../image/image.ts'
+import type { MachineContext } from '../context.ts'
+import { succeeded } from '../outcome.ts'
+import { type MetadataRecord, rowRecord } from '../records/records.ts'
+import type { Decision, Outcome, RequestOf } from '../requests.ts'
+
+/** The bucket and prefix in a broker's `remote.log.storage.url`; empty if it has none. */
+export function brokerTierLocation(image: ClusterImage, brokerId: number): string {
+  return image.table('tierLocation').get(String(brokerId))?.location ?? ''
+}
+
+/** Records the location of a broker. It becomes the location of the cluster once all brokers have it. */
+export function locateTier(
+  { state, config }: MachineContext,
+  { brokerId, location, outdatedNodes }: RequestOf<'locateTier'>,
+): Decision<Outcome> {
+  const records: MetadataRecord[] = []
+  if (brokerTierLocation(state, brokerId) !== location)
+    records.push(rowRecord('tierLocation', String(brokerId), location === '' ? null : { location }))
+  const isAgreed = [...state.brokers.keys()].every(
+    (id) => id === brokerId || brokerTierLocation(state, id) === location,
+  )
+  if (isAgreed && location !== '' && location !== state.tierLocation && outdatedNodes.length === 0) {
+    // A fork, so that the placement of replicas does not depend on it.
+    const owner = state.tierOwner ?? randomUuid(config.random.fork('tier owner'))
+    // A cluster with uploaded segments can only move to a copy of its objects.
+    const claim = state.tiers.hasManifests ? state.tierClaim : null
+    records.push({ name: 'tierOwner', value: { owner, location, claim } })
+  }
+  return { records, response: succeeded }
+}
+
+/** Makes the store that has this claim the cluster's. */
+export function claimRecords(
+  { tierOwner: owner, tierLocation: location }: ClusterImage,
+  claim: Uuid,
+): MetadataRecord[] {
+  return owner === null || location === null ? [] : [{ name: 'tierOwner', value: { owner, location, claim } }]
+}
+
+/** Why this cluster cannot enable tiered storage for a topic; null if it can. */
+export function tierLocationProblem(image: ClusterImage): string | null {
+  const brokers = Map.groupBy(image.brokers.keys(), (id) => brokerTierLocation(image, id))
+  const without = brokers.get('')
+  if (without !== undefined)
+    return `tiered storage requires remote.log.storage.url on all brokers: set it on broker ${without.join(', ')} and restart, or unregister brokers that are gone`
+  if (brokers.size > 1) {
+    const each = Array.from(brokers, ([location, ids]) => `${location} on broker ${ids.join(', ')}`)
+    return `tiered storage requires the same bucket and prefix in remote.log.storage.url on all brokers, but it is ${each.join('; ')}`
+  }
+  return image.tierOwner === null
+    ? 'tiered storage requires that all nodes run a release that supports it: upgrade the controllers'
+    : null
+}

@@ -1,0 +1,89 @@
+import type { Uuid } from '@millrace/base'
+import type { MetadataRecord, RecordValue } from '../records/records.ts'
+import { NO_TIER_HEAD, type TierHead } from './tier-head.ts'
+
+/** All nodes must forget the same topics, so this is not a setting. */
+const MAX_PURGED = 1000
+
+/** The part of the image that describes remote storage. A topic without heads takes no memory here. */
+export class TierState {
+  owner: RecordValue<'tierOwner'> | null = null
+  /** Names by topic id. */
+  deleted = new Map<Uuid, string>()
+  /** Oldest first. */
+  purged = new Set<Uuid>()
+  /** By topic id and partition number. */
+  private heads = new Map<Uuid, (TierHead | undefined)[]>()
+  private headCount = 0
+
+  get recordCount(): number {
+    return (this.owner === null ? 0 : 1) + this.headCount + this.deleted.size + this.purged.size
+  }
+
+  head(topicId: Uuid, partition: number): TierHead | null {
+    return this.heads.get(topicId)?.[partition] ?? null
+  }
+
+  get hasManifests(): boolean {
+    return [...this.heads.values()].some((heads) => heads.some((head) => typeof head?.manifest === 'string'))
+  }
+
+  hasHeads(topicId: Uuid): boolean {
+    return this.heads.has(topicId)
+  }
+
+  setHead({ topicId, partition, ...head }: RecordValue<'tierHead'>): void {
+    let heads = this.heads.get(topicId)
+    if (heads === undefined) this.heads.set(topicId, (heads = []))
+    if (heads[partition] === undefined) this.headCount++
+    heads[partition] = head
+  }
+
+  /** A commit that is still on its way is not the successor of the new version. */
+  dropManifests(topicId: Uuid, partitions: number): void {
+    for (let partition = 0; partition < partitions; partition++) {
+      const { version, startOffset } = this.head(topicId, partition) ?? NO_TIER_HEAD
+      this.setHead({ ...NO_TIER_HEAD, topicId, partition, version: version + 1, startOffset })
+    }
+  }
+
+  /** An undeleted topic takes its prefix back. */
+  addTopic(topicId: Uuid): void {
+    this.deleted.delete(topicId)
+    this.purged.delete(topicId)
+  }
+
+  removeTopic(topicId: Uuid): void {
+    for (const head of this.heads.get(topicId) ?? []) if (head !== undefined) this.headCount--
+    this.heads.delete(topicId)
+  }
+
+  changeDeleted({ topicId, name, purged }: RecordValue<'deletedTieredTopic'>): void {
+    if (!purged) return void this.deleted.set(topicId, name)
+    this.deleted.delete(topicId)
+    const [oldest = topicId] = this.purged.add(topicId)
+    if (this.purged.size > MAX_PURGED) this.purged.delete(oldest)
+  }
+
+  /** The copy shares the heads, which are never modified. */
+  clone(): TierState {
+    const copy = new TierState()
+    copy.owner = this.owner
+    copy.deleted = new Map(this.deleted)
+    copy.purged = new Set(this.purged)
+    copy.headCount = this.headCount
+    for (const [topicId, heads] of this.heads) copy.heads.set(topicId, heads.slice())
+    return copy
+  }
+
+  /** The records of a snapshot. */
+  *records(): Iterable<MetadataRecord> {
+    if (this.owner !== null) yield { name: 'tierOwner', value: this.owner }
+    for (const [topicId, heads] of this.heads)
+      for (const [partition, head] of heads.entries())
+        if (head !== undefined) yield { name: 'tierHead', value: { topicId, partition, ...head } }
+    for (const topicId of this.purged) yield { name: 'deletedTieredTopic', value: { topicId, name: '', purged: true } }
+    for (const [topicId, name] of this.deleted)
+      yield { name: 'deletedTieredTopic', value: { topicId, name, purged: false } }
+  }
+}

@@ -1,0 +1,71 @@
+// The controller's part in a deletion with a restore point, and in an undelete. A step can arrive twice or late.
+//
+//   close     stops the writes and deliveries of a topic. It fences earlier attempts.
+//   reopen    gives up a deletion.
+//   delete    deletes the topic, if it has been closed since this attempt closed it.
+//   undelete  creates a topic and its companions with their old IDs, closed.
+//   open      opens them together.
+import { ErrorCode, deletedWith } from '@millrace/base'
+import type { MachineContext } from '../context.ts'
+import { metadataLevel, supports } from '../records/levels.ts'
+import { Rejected } from '../outcome.ts'
+import { type MetadataRecord, rowRecord } from '../records/records.ts'
+import {
+  type RestoredTopic,
+  type RestoreStep,
+  topicIncarnation,
+  topicSource,
+  topicSourceRecord,
+} from './restore-state.ts'
+import { deletionOutcome, removalRecords } from '../topics/topics.ts'
+
+/** Decides `close`, `reopen` or `delete`. The first record of the step is the topic's row of `topicDeletion`. */
+export function deletionStep(
+  context: MachineContext,
+  { step, attempt, records }: RestoreStep,
+): readonly MetadataRecord[] {
+  const { state } = context
+  checkFinalized(context)
+  const topicId = records[0]?.name === 'topicDeletion' ? records[0].value.key : ''
+  const row = state.table('topicDeletion').get(topicId)
+  if (row?.attempt === attempt && row.point !== null) return []
+  if (step === 'reopen') return row?.attempt === attempt ? records : []
+  const topic = state.topics.get(topicId) ?? null
+  const { error, message } = deletionOutcome(context, { name: null, topicId }, topic)
+  if (topic === null || error !== ErrorCode.NONE) throw new Rejected(error, message ?? '')
+  if (step === 'close') return records
+  if (row?.attempt !== attempt) throw refused('the topic was reopened before its restore point was complete')
+  const deleted = [topic, ...deletedWith(topic.name).flatMap((name) => state.topicByName(name) ?? [])]
+  return [...records, ...deleted.flatMap((one) => removalRecords(state, one))]
+}
+
+/** The records that accompany the creation of undeleted topics. */
+export function incarnationRecords(context: MachineContext, topics: readonly RestoredTopic[]): MetadataRecord[] {
+  const { state } = context
+  checkFinalized(context)
+  return topics.flatMap(({ topicId, name, leaderEpoch: incarnation }) => {
+    if (incarnation <= topicIncarnation(state, topicId)) throw refused(`${name} was deleted again`)
+    // Another client may have deleted the topic while it was closed.
+    const wasClosed = state.table('topicDeletion').get(topicId)?.point === null
+    const record = rowRecord('undeletedTopic', topicId, { incarnation })
+    return wasClosed ? [record, rowRecord('topicDeletion', topicId, null)] : [record]
+  })
+}
+
+/** Decides `open`. The leader epoch of each topic is the incarnation that the attempt has filled. */
+export function openingRecords({ state }: MachineContext, topics: readonly RestoredTopic[]): MetadataRecord[] {
+  return topics.flatMap(({ topicId, name, leaderEpoch }) => {
+    if (!state.topics.has(topicId) || topicIncarnation(state, topicId) !== leaderEpoch)
+      throw refused(`${name} was deleted again`)
+    if (topicSource(state, topicId) === null) return []
+    return [topicSourceRecord(topicId, null), rowRecord('topicDeletion', topicId, null)]
+  })
+}
+
+function checkFinalized({ state }: MachineContext): void {
+  if (!supports(metadataLevel(state), 'undelete')) throw refused('the upgrade of the cluster is not finalized')
+}
+
+function refused(reason: string): Rejected {
+  return new Rejected(ErrorCode.POLICY_VIOLATION, reason)
+}

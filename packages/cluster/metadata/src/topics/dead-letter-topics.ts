@@ -1,0 +1,46 @@
+import { brokerConfigValue, effectiveTopicConfig, parseBoolean, type Properties } from '@millrace/settings'
+import { DEAD_LETTER_TOPIC, DEAD_LETTERS_LEVEL, shareVersion } from '../records/features.ts'
+import type { ClusterImage } from '../image/image.ts'
+
+const PREFIX = 'errors.deadletterqueue.topic.name.prefix'
+const AUTO_CREATE = 'errors.deadletterqueue.auto.create.topics.enable'
+const ENABLED = 'errors.deadletterqueue.group.enable'
+
+/**
+ * Why share groups cannot write dead letters to a topic, and what to do; null if they can, or if the broker may create the topic.
+ * Brokers write without ACLs, so the topic itself must allow it.
+ */
+export function deadLetterTopicProblem(
+  image: ClusterImage,
+  brokerProperties: Properties,
+  topic: string,
+): string | null {
+  if (shareVersion(image) < DEAD_LETTERS_LEVEL)
+    return `dead letters of share groups require share.version=${DEAD_LETTERS_LEVEL}; enable it with "millrace cluster features share.version=${DEAD_LETTERS_LEVEL}" or admin.features.update()`
+  const prefix = brokerConfigValue(brokerProperties, PREFIX)
+  if (!topic.startsWith(prefix))
+    return `the name of a dead letter topic must begin with "${prefix}" (${PREFIX} of the broker)`
+  if (image.topicByName(topic) === null)
+    return parseBoolean(brokerConfigValue(brokerProperties, AUTO_CREATE))
+      ? null
+      : `topic "${topic}" does not exist; create it with ${ENABLED}=true`
+  const settings = image.configs({ kind: 'topic', name: topic })
+  if (!parseBoolean(settings.get(ENABLED) ?? 'false'))
+    return `topic "${topic}" does not accept dead letters; set ${ENABLED}=true on it`
+  return effectiveTopicConfig(settings, brokerProperties).cleanupPolicy.includes('compact')
+    ? `topic "${topic}" is compacted, which would delete dead letters; set cleanup.policy=delete on it`
+    : null
+}
+
+/** What is wrong with the dead letter topic that a group is given. An unchanged one is not checked, so that it never blocks other changes. */
+export function newDeadLetterTopicProblem(
+  image: ClusterImage,
+  brokerProperties: Properties,
+  group: { readonly name: string; readonly settings: Properties },
+): string | null {
+  const topicOf = (settings: Properties): string => (settings.get(DEAD_LETTER_TOPIC) ?? '').trim()
+  const topic = topicOf(group.settings)
+  if (topic === '' || topic === topicOf(image.configs({ kind: 'group', name: group.name }))) return null
+  const problem = deadLetterTopicProblem(image, brokerProperties, topic)
+  return problem === null ? null : `${DEAD_LETTER_TOPIC}=${topic}: ${problem}`
+}

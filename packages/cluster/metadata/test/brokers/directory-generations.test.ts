@@ -1,0 +1,203 @@
+import { ErrorCode } from '@millrace/base'
+import type { Uuid } from '@millrace/base'
+import { describe, expect, test } from 'vitest'
+import type { RecordValue, RegisterBroker } from '../../src/index.ts'
+import { directory, Harness } from '../harness.ts'
+import { UNCHANGED } from '../unchanged.ts'
+
+const [first, second] = [directory(1), directory(1, 1)]
+
+const stamps = (...pairs: readonly (readonly [Uuid, number])[]): Pick<RegisterBroker, 'stamps'> => ({
+  stamps: pairs.map(([directoryId, stamp]) => ({ directoryId, stamp })),
+})
+
+const stamp = (cluster: Harness, ...pairs: readonly (readonly [Uuid, number])[]): number =>
+  cluster.ask({ kind: 'stampDirectories', brokerId: 1, brokerEpoch: cluster.epoch(1), ...stamps(...pairs) }).error
+
+/** Broker 1 has two directories, each with a partition and the generation 50. By default the other brokers are in sync with it. */
+const stamped = (replicas: readonly number[] = [1, 2, 3]): Harness => {
+  const cluster = new Harness({ 'min.insync.replicas': '2' })
+  cluster.register(1, { directories: [first, second] })
+  cluster.heartbeat(1)
+  cluster.start(...replicas.filter((id) => id !== 1))
+  cluster.topic('t', [replicas, replicas])
+  stamp(cluster, [first, 50], [second, 50])
+  return cluster
+}
+
+const again = (cluster: Harness, ...pairs: readonly (readonly [Uuid, number])[]): void => {
+  cluster.register(1, { directories: [first, second], ...stamps(...pairs) })
+}
+
+const outdated = (cluster: Harness): readonly Uuid[] => cluster.image.brokers.get(1)?.outdated ?? []
+
+describe('a directory with a smaller generation than the last reported one', () => {
+  test('is outdated: its replicas leave the ELR, those in other directories stay', () => {
+    const cluster = stamped()
+    for (const id of [2, 3]) cluster.fence(id)
+    again(cluster, [first, 49], [second, 50])
+    expect(outdated(cluster)).toEqual([first])
+    expect(cluster.partition('t', 0)).toMatchObject({ leader: -1, isr: [], elr: [3] })
+    expect(cluster.partition('t', 1)).toMatchObject({ leader: -1, isr: [], elr: [1, 3] })
+    cluster.heartbeat(1)
+    expect([0, 1].map((at) => cluster.partition('t', at).leader)).toEqual([-1, 1])
+  })
+
+  test('stays outdated after another restart, until it gets a new generation', () => {
+    const cluster = stamped()
+    again(cluster, [first, 49], [second, 50])
+    again(cluster, [first, 49], [second, 50])
+    expect(outdated(cluster)).toEqual([first])
+    stamp(cluster, [first, 60])
+    expect(outdated(cluster)).toEqual([])
+    again(cluster, [first, 60], [second, 50])
+    expect(outdated(cluster)).toEqual([])
+  })
+
+  /** Broker 1 was alone in sync, and is back with an older copy. */
+  const lastLeader = (): Harness => {
+    const cluster = stamped([1, 2])
+    cluster.configure('topic', 't', { 'min.insync.replicas': '1' })
+    cluster.fence(2)
+    again(cluster, [first, 49], [second, 49])
+    cluster.heartbeat(1)
+    return cluster
+  }
+
+  test('waits for a replica that may have more, which leads until the older copy proves better', () => {
+    const cluster = lastLeader()
+    expect(cluster.partition('t').leader).toBe(-1)
+    cluster.start(2)
+    const { topicId, leaderEpoch } = cluster.partition('t')
+    expect(cluster.partition('t')).toMatchObject({ leader: 2, isr: [2], lostToEpoch: 0, leaderRecovery: 'recovered' })
+    const missing = [{ topicId, partition: 0, leaderEpoch, from: 1, to: 2, writtenEpoch: 0 }]
+    cluster.ask({ kind: 'replaceLeaders', brokerId: 1, brokerEpoch: cluster.epoch(1), missing })
+    expect(cluster.partition('t')).toMatchObject({ leader: 1, isr: [1] })
+  })
+
+  test.each<[string, (cluster: Harness) => unknown]>([
+    ['the other broker is unregistered', (cluster) => cluster.ask({ kind: 'unregisterBroker', brokerId: 2 })],
+    ['the other directory is lost', (cluster) => cluster.register(2, { directories: [directory(2, 1)] })],
+    ['an operator asks', (cluster) => cluster.ask({ kind: 'electLeaders', election: 'unclean', partitions: null })],
+    ['the topic allows it', (cluster) => cluster.configure('topic', 't', { 'unclean.leader.election.enable': 'true' })],
+  ])('leads again once %s, and no records of others are given up', (_, end) => {
+    const cluster = lastLeader()
+    end(cluster)
+    expect(cluster.partition('t')).toMatchObject({ leader: 1, isr: [1], lostToEpoch: 0, leaderRecovery: 'recovered' })
+  })
+
+  test('gives up no records either after a new generation and a restart', () => {
+    const cluster = stamped()
+    for (const id of [2, 3]) cluster.fence(id)
+    again(cluster, [first, 49], [second, 49])
+    stamp(cluster, [first, 60], [second, 60])
+    again(cluster, [first, 60], [second, 60])
+    cluster.heartbeat(1)
+    cluster.ask({ kind: 'unregisterBroker', brokerId: 3 })
+    expect(cluster.partition('t').leader).toBe(-1)
+    cluster.start(2, 3)
+    const { leaderEpoch } = cluster.partition('t')
+    expect(cluster.partition('t')).toMatchObject({ leader: 2, lostToEpoch: 0, staleLeaderEpoch: leaderEpoch })
+    cluster.propose('t', [1, 2])
+    expect(cluster.partition('t').staleLeaderEpoch).toBe(leaderEpoch)
+    cluster.propose('t', [1, 2, 3])
+    expect(cluster.partition('t').staleLeaderEpoch).toBe(0)
+  })
+
+  test('leaves no doubt about a complete replica that is elected instead', () => {
+    const cluster = stamped()
+    for (const id of [2, 3]) cluster.fence(id)
+    again(cluster, [first, 49], [second, 49])
+    cluster.start(3)
+    expect(cluster.partition('t')).toMatchObject({ leader: 3, staleLeaderEpoch: 0 })
+  })
+
+  test('is detected after it was offline, as long as a partition waits for it', () => {
+    const cluster = stamped([1])
+    cluster.register(1, { directories: [second], ...stamps([second, 51]) })
+    cluster.heartbeat(1)
+    expect(cluster.partition('t', 0)).toMatchObject({ leader: -1, directories: [first] })
+    again(cluster, [first, 49], [second, 51])
+    expect(outdated(cluster)).toEqual([first])
+  })
+})
+
+describe('after a change by a controller of an earlier release', () => {
+  const change = (cluster: Harness, more: Partial<RecordValue<'partitionChange'>>): void => {
+    const { topicId, leader, leaderEpoch, partitionEpoch } = cluster.partition('t')
+    const same = { ...UNCHANGED, topicId, partition: 0, leader, leaderEpoch, leaderRecovery: 0 }
+    cluster.commit([{ name: 'partitionChange', value: { ...same, partitionEpoch: partitionEpoch + 1, ...more } }])
+  }
+  /** The last leader is an older copy, and the partition waits for broker 3. */
+  const waiting = (): Harness => {
+    const cluster = stamped()
+    for (const id of [2, 3]) cluster.fence(id)
+    again(cluster, [first, 49], [second, 49])
+    return cluster
+  }
+
+  test('a complete replica that it has elected is not suspect', () => {
+    const cluster = waiting()
+    const leaderEpoch = cluster.partition('t').leaderEpoch + 1
+    change(cluster, {
+      leader: 3,
+      leaderEpoch,
+      lastNonIsrElectionEpoch: leaderEpoch,
+      isr: [3],
+      elr: [],
+      lastKnownElr: [],
+    })
+    expect(cluster.partition('t').staleLeaderEpoch).toBe(0)
+  })
+
+  test('its unclean election has no exceptions', () => {
+    const cluster = stamped()
+    change(cluster, { leaderEpoch: 5, lostFromEpoch: 0, lostToEpoch: 5, keptEpochs: [{ from: 2, to: 4 }] })
+    change(cluster, { leaderEpoch: 6, lostFromEpoch: 0, lostToEpoch: 6, leaderRecovery: 1 })
+    expect(cluster.partition('t').keptEpochs).toEqual([])
+  })
+
+  test('nothing is given up for an older copy that registered with it', () => {
+    const cluster = waiting()
+    change(cluster, { elr: [] })
+    cluster.heartbeat(1)
+    stamp(cluster, [first, 60], [second, 60])
+    cluster.start(2, 3)
+    const { leaderEpoch } = cluster.partition('t')
+    expect(cluster.partition('t')).toMatchObject({ leader: 2, lostToEpoch: 0, staleLeaderEpoch: leaderEpoch })
+  })
+})
+
+describe('a directory is not outdated', () => {
+  test('with the last reported generation or a later one', () => {
+    const cluster = stamped()
+    again(cluster, [first, 50], [second, 51])
+    expect(outdated(cluster)).toEqual([])
+    expect(cluster.image.brokers.get(1)?.stamps).toEqual(stamps([first, 50], [second, 51]).stamps)
+  })
+
+  test('without a generation, for example after an older release used it', () => {
+    const cluster = stamped()
+    again(cluster)
+    expect(outdated(cluster)).toEqual([])
+    again(cluster, [first, 3], [second, 3])
+    expect(outdated(cluster)).toEqual([])
+  })
+
+  test('if it is new', () => {
+    const cluster = stamped()
+    cluster.register(1, { directories: [directory(1, 2)], ...stamps([directory(1, 2), 1]) })
+    expect(outdated(cluster)).toEqual([])
+  })
+})
+
+test('generations only rise, are recorded once, and are ignored from an old incarnation', () => {
+  const cluster = stamped()
+  expect(stamp(cluster, [first, 50], [second, 7])).toBe(ErrorCode.NONE)
+  expect(cluster.records).toEqual([])
+  stamp(cluster, [first, 51], [second, 7])
+  expect(cluster.image.brokers.get(1)?.stamps).toEqual(stamps([first, 51], [second, 50]).stamps)
+  expect(cluster.changes?.brokers).toEqual([])
+  const stale = { kind: 'stampDirectories', brokerId: 1, brokerEpoch: 1, ...stamps([first, 99]) } as const
+  expect(cluster.ask(stale).error).toBe(ErrorCode.STALE_BROKER_EPOCH)
+})

@@ -1,0 +1,28 @@
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { createImage, type PartitionImage } from '../../src/index.ts'
+
+/** A snapshot that the release wrote after broker 1 was fenced, and the partitions as its own image returned them. */
+interface Released {
+  readonly release: string
+  readonly snapshot: string
+  readonly partitions: readonly Partial<PartitionImage>[]
+}
+
+const RECORDED = readFileSync(new URL('released-snapshots.json', import.meta.url), 'utf8')
+// The releases have another name for this field. Snapshots store only its tag.
+const RELEASED = JSON.parse(RECORDED.replaceAll('"lineEpoch"', '"lastNonIsrElectionEpoch"')) as Released[]
+
+test.each(RELEASED)('a snapshot of release $release loads, and is written again with the same bytes', (released) => {
+  const bytes = Buffer.from(released.snapshot, 'base64')
+  const image = createImage()
+  const loader = image.loader()
+  for (const byte of bytes) {
+    loader.push(Uint8Array.of(byte))
+    loader.step(1)
+  }
+  loader.finish(50)
+  expect([...image.topics.values()].flatMap(({ partitions }) => partitions)).toMatchObject(released.partitions)
+  expect([...image.partitionsByCondition('leaderless')].map(({ topic }) => topic)).toEqual(['single'])
+  expect(Buffer.concat([...image.snapshotParts(2)]).toString('base64')).toBe(released.snapshot)
+})
