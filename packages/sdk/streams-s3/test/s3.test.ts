@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { S3Server } from '../../../core/s3/test/s3-server.ts'
-import { storageContract } from '../../streams/test/run/storage-contract.ts'
+import { storageContract } from '../../streams/test/run/state/storage-contract.ts'
 import { s3 } from '../src/index.ts'
 
 async function startServer(): Promise<S3Server> {

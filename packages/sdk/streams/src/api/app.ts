@@ -6,7 +6,7 @@ import { describe, describeAsText, type Description } from '../graph/describe.ts
 import { diagram } from '../graph/diagram.ts'
 import { buildTopology, type Topology } from '../graph/topology.ts'
 import type { TimestampExtractor, Input, SourceNode } from '../graph/node.ts'
-import { checkApp, type VersionCheck } from '../run/check-version.ts'
+import { checkApp, type VersionCheck } from '../run/versions/check-version.ts'
 import type { CheckOptions, RunOptions } from '../run/options.ts'
 import { PROCESS } from '../run/process-world.ts'
 import { startWorker, type Worker } from '../run/worker.ts'

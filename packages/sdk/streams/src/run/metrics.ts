@@ -1,8 +1,8 @@
 import { Exposition, type MetricSample } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { finite } from '../task/event-time.ts'
-import type { Standby } from './standby.ts'
-import type { TaskRunner, TaskStatus } from './task-runner.ts'
+import type { Standby } from './state/standby.ts'
+import type { TaskRunner, TaskStatus } from './tasks/task-runner.ts'
 
 /** The progress of a task in one input partition. */
 export interface InputMetrics {

@@ -3,7 +3,7 @@ import { refusedSecurity } from '@millrace/client/internal'
 import { any, anyOr, checkOptions, optionNames } from '../arguments.ts'
 import { type Duration, durationMs, positiveMs } from '../duration.ts'
 import { type Connection, resolveConnection, STREAMS_CONNECTION_FIELDS, type StreamsConnection } from './connection.ts'
-import { DirectoryStorage, type SnapshotStorage } from './snapshot-storage.ts'
+import { DirectoryStorage, type SnapshotStorage } from './state/snapshot-storage.ts'
 import { WarningLog, withReasons } from './worker-log.ts'
 import type { World } from './world.ts'
 

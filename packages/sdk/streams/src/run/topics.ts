@@ -10,7 +10,7 @@ import {
 } from '@millrace/client'
 import { ANY_TIME, describe, LARGE } from '../graph/describe.ts'
 import type { RunSettings } from './options.ts'
-import { processedTopic } from './processed-offsets.ts'
+import { processedTopic } from './resume/processed-offsets.ts'
 import { changelogTopic, joinedTopics, type SubTopology, type Topology, writersOf, taskId } from '../graph/topology.ts'
 
 /** How many partitions each topic of the application has. */

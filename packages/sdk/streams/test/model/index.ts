@@ -1,7 +1,7 @@
 // What the `streams` scenario of the simulator uses.
-export { State } from '../../src/run/state.ts'
+export { State } from '../../src/run/state/state.ts'
 export { startWorker, type Worker } from '../../src/run/worker.ts'
-export type { SnapshotStorage } from '../../src/run/snapshot-storage.ts'
+export type { SnapshotStorage } from '../../src/run/state/snapshot-storage.ts'
 export type { World } from '../../src/run/world.ts'
 export { MemoryDisk } from '../run/memory-disk.ts'
 export { RATES, SimulatedProgram } from './simulated.ts'

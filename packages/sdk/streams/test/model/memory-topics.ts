@@ -1,7 +1,7 @@
 import { getOrInsert } from '@millrace/base'
 import { type Client, type ConsumedRecord, type NewOffset, partitionOfKey, type TopicPartition } from '@millrace/client'
-import type { Log } from '../../src/run/logs.ts'
-import type { Commit, CommitRecord } from '../../src/run/outputs.ts'
+import type { Log } from '../../src/run/input/logs.ts'
+import type { Commit, CommitRecord } from '../../src/run/commit/outputs.ts'
 import { NO_LIMITS, type TopicLimits } from '../../src/task/topic-limits.ts'
 import type { Random } from './random.ts'
 

@@ -4,7 +4,7 @@ import { streams } from '@millrace/streams'
 import { expect, it } from 'vitest'
 import { PROCESS } from '../../src/run/process-world.ts'
 import { runSettings } from '../../src/run/options.ts'
-import { TaskLoop } from '../../src/run/task-loop.ts'
+import { TaskLoop } from '../../src/run/tasks/task-loop.ts'
 import { openState, startCluster, stateFolder } from './workers.ts'
 
 const TOPIC = 'app-between-repartition'

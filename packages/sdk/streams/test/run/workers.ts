@@ -5,7 +5,7 @@ import type { App, RunOptions, Worker } from '@millrace/streams'
 import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
 import { onTestFinished } from 'vitest'
 import { PROCESS } from '../../src/run/process-world.ts'
-import { type FillDirectory, State } from '../../src/run/state.ts'
+import { type FillDirectory, State } from '../../src/run/state/state.ts'
 import { connectionFor, LOG } from './application.ts'
 import { quickenHeartbeats } from './heartbeats.ts'
 

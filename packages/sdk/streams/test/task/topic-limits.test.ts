@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { RecordBuffer } from '../../../client/src/records/batch-writer.ts'
-import { deadLetter } from '../../src/run/dead-letter.ts'
-import { parseLimits } from '../../src/run/written-topics.ts'
+import { deadLetter } from '../../src/run/tasks/dead-letter.ts'
+import { parseLimits } from '../../src/run/commit/written-topics.ts'
 import { StepError } from '../../src/task/step-error.ts'
 import {
   batchBytes,

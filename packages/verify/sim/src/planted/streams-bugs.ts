@@ -1,7 +1,7 @@
 import { bug, type PlantedBug, rare } from './bug.ts'
 
 const RUN = 'sdk/streams/src/run'
-const GLOBAL = `${RUN}/global-tables.ts`
+const GLOBAL = `${RUN}/state/global-tables.ts`
 
 /** Restricts a bug to the plans of the scenario `streams` whose description has this text. */
 function shownBy(text: string, ...parameters: Parameters<typeof bug>): PlantedBug {
@@ -16,12 +16,12 @@ export const STREAMS_BUGS: readonly PlantedBug[] = [
     'false',
   ]),
   shownBy('"power-cut"', 'local state that has lost writes is trusted', [
-    `${RUN}/write-chain.ts`,
+    `${RUN}/state/write-chain.ts`,
     'first === 0 && entries.length <= 2',
     'true',
   ]),
   shownBy('global tables', 'a global table is not loaded in timestamp order', [
-    `${RUN}/merged-partitions.ts`,
+    `${RUN}/input/merged-partitions.ts`,
     'isPlausible(timestamp, now) ? timestamp : -Infinity',
     '0',
   ]),
@@ -49,32 +49,32 @@ export const STREAMS_BUGS: readonly PlantedBug[] = [
     'Infinity',
   ]),
   shownBy('"theme":"standbys"', 'a standby whose client is closed skips the rest of its changelog', [
-    `${RUN}/restore.ts`,
+    `${RUN}/state/restore.ts`,
     'if (next < end) checkReached(consumer, topic, end)',
     '',
   ]),
   shownBy('added partitions', 'a task awaits markers from a partition that does not exist', [
-    `${RUN}/task-loop.ts`,
+    `${RUN}/tasks/task-loop.ts`,
     'Object.fromEntries(progress.offsets.map(({ topic }) => [topic, writers[topic] ?? []]))',
     'writers',
   ]),
   shownBy('"restore"', 'local state from before a restore of the cluster is kept', [
-    `${RUN}/task-state.ts`,
+    `${RUN}/state/task-state.ts`,
     'predatesRestore(state.position, restores)',
     'false',
   ]),
   shownBy('cut-during-commit', 'a lost task leaves its requests in the network', [
-    `${RUN}/outputs.ts`,
+    `${RUN}/commit/outputs.ts`,
     'void this.producer.close({ timeoutMs: 0 })',
     'undefined',
   ]),
   shownBy('undelete-after-restart', 'only the first changelog of a step is checked for a deletion', [
-    `${RUN}/resume.ts`,
+    `${RUN}/resume/resume.ts`,
     'isKept(3)',
     'true',
   ]),
   shownBy('undelete-after-creation', 'a running task commits to a recreated changelog', [
-    `${RUN}/task-runner.ts`,
+    `${RUN}/tasks/task-runner.ts`,
     'checkSameTopics(client, topicIds, sent)',
     'void sent',
   ]),

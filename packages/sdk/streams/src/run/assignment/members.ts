@@ -1,0 +1,130 @@
+import type { WorkGroupMember, WorkPart } from '@millrace/client'
+import { costOfMove, type Member, type MemberData, assignStandbys, type RolloutData } from './placement.ts'
+import type { World } from '../world.ts'
+
+export interface MembersOptions {
+  readonly world: World
+  readonly address: string
+  /** The application version. */
+  readonly version: number
+  readonly rollout: () => RolloutData
+  readonly directory: string
+  readonly standbys: number
+  /** The stateful tasks. */
+  readonly stateful: () => readonly string[]
+  /** How many changes the copies on this worker have applied. */
+  readonly copies: () => Readonly<Record<string, number>>
+}
+
+/** The form in which workers exchange their data. It names the directory `folder`. */
+type SentData = Omit<MemberData, 'directory'> & { readonly folder: string }
+
+/** The name of a task: the first topic that it reads, and the partition. */
+export function taskName({ work, part }: WorkPart): string {
+  return `${work}-${part}`
+}
+
+/** What this worker knows about the others, and reports to them. */
+export class Members {
+  private readonly options: MembersOptions
+  private readonly directory: string
+  private readonly start: string
+  private all: readonly Member[] = []
+  private ownId = ''
+  /** By task that is being reassigned: its previous owner. */
+  private readonly moving = new Map<string, Member>()
+  /** The parsed data of all members, cached because the group needs it for each task. */
+  private readonly decoded = new Map<string, MemberData>()
+
+  constructor(options: MembersOptions) {
+    this.options = options
+    this.directory = options.world.disk.identify(options.directory)
+    this.start = options.world.uuid()
+  }
+
+  /** What this worker reports to the others. */
+  data(): string {
+    const { address, version, copies, rollout } = this.options
+    const data: SentData = {
+      address,
+      version,
+      folder: this.directory,
+      start: this.start,
+      copies: copies(),
+      ...rollout(),
+    }
+    return JSON.stringify(data)
+  }
+
+  /** For the group leader. */
+  costOf(part: WorkPart, data: string, all: readonly string[]): number {
+    const members = all.map((one) => this.decode(one))
+    const task = taskName(part)
+    const last = this.ownerOf(task) ?? this.moving.get(task)
+    // A restarted worker is a new member: its version may have been replaced in the meantime.
+    const isHere = members.some(
+      (one) => one.directory === last?.directory && one.address === last.address && one.start === last.start,
+    )
+    const owner = isHere ? last : undefined
+    return costOfMove(task, this.decode(data), { members, owner, standbys: this.options.standbys })
+  }
+
+  /** The group has assigned the tasks. Returns all workers. */
+  assigned(members: readonly WorkGroupMember[], ownId: string): readonly Member[] {
+    this.decoded.clear()
+    this.ownId = ownId
+    const before = this.all
+    this.all = members
+      .map(({ memberId: id, data, parts }) => ({ ...this.decode(data), id, tasks: parts.map(taskName) }))
+      .toSorted((a, b) => (a.id < b.id ? -1 : 1))
+    for (const member of before) for (const task of member.tasks) this.moving.set(task, member)
+    for (const { tasks } of this.all) for (const task of tasks) this.moving.delete(task)
+    return this.all
+  }
+
+  /** The tasks for which this worker is a standby. `present` has the current ones: while a task is being reassigned, its standbys stay. */
+  standbys(present: readonly string[]): ReadonlySet<string> {
+    const stateful = this.options.stateful()
+    const known = new Set(stateful)
+    const members = this.all.map((member) => ({ ...member, tasks: member.tasks.filter((task) => known.has(task)) }))
+    const standbyAssignment = assignStandbys(stateful, members, this.options.standbys).get(this.ownId) ?? []
+    const moving = present.filter((task) => this.ownerOf(task) === undefined)
+    return new Set([...standbyAssignment, ...moving])
+  }
+
+  /** Whether another worker has so many more tasks that this one should get a task for which it is a standby. */
+  hasTooMany(task: string): boolean {
+    const own = this.all.find(({ id }) => id === this.ownId)
+    return (this.ownerOf(task)?.tasks.length ?? 0) >= (own?.tasks.length ?? Infinity) + 2
+  }
+
+  /** The address of the worker that owns a task; null while it is unassigned. */
+  addressOf(task: string): string | null {
+    return this.ownerOf(task)?.address ?? null
+  }
+
+  /** False before the first assignment, and while this worker has lost its group membership. */
+  get isJoined(): boolean {
+    return this.all.length > 0
+  }
+
+  /** Whether the group has assigned a task to this worker, which may not have started it yet. */
+  isOwn(task: string): boolean {
+    return this.ownerOf(task)?.id === this.ownId
+  }
+
+  private ownerOf(task: string): Member | undefined {
+    return this.all.find(({ tasks }) => tasks.includes(task))
+  }
+
+  private decode(data: string): MemberData {
+    let found = this.decoded.get(data)
+    // Workers of the first release send no data.
+    if (found === undefined) {
+      const { folder: directory = data, ...sent } = JSON.parse(data || '{}') as Partial<SentData>
+      found = { address: '', version: 0, directory, copies: {}, ...sent }
+      this.decoded.set(data, found)
+    }
+    return found
+  }
+}

@@ -1,0 +1,62 @@
+import { MillraceError } from '@millrace/base'
+import type { Task } from '../../task/task.ts'
+import type { RunSettings } from '../options.ts'
+import type { World } from '../world.ts'
+
+/** Stragglers that begin within this many of their durations after a commit was due postpone it further. */
+const MAX_ROUNDS = 3
+
+export interface CommitWaitDeps {
+  readonly world: Pick<World, 'now'>
+  readonly settings: Pick<RunSettings, 'closeTimeoutMs' | 'log'>
+  readonly ending: AbortSignal
+  readonly dropped: AbortSignal
+}
+
+/**
+ * The wait of one commit until no row is in an asynchronous step. The task takes no records meanwhile, or that moment
+ * might never come. The exception is a straggler: the commit must wait for it anyway, so the other slots keep working.
+ */
+export class CommitWait {
+  private readonly deps: CommitWaitDeps
+  private readonly task: Pick<Task, 'id' | 'pending'>
+  private checkedAt: number
+  private answered: { readonly rows: number; readonly at: number; readonly isEnding: boolean }
+  private dueAt: number | null = null
+  private longestMs = 0
+
+  constructor(deps: CommitWaitDeps, task: Pick<Task, 'id' | 'pending'>) {
+    this.deps = deps
+    this.task = task
+    this.checkedAt = deps.world.now()
+    this.answered = { rows: task.pending.count, at: this.checkedAt, isEnding: deps.ending.aborted }
+  }
+
+  /** Returns whether the task should take records. `now` is the time on the clock of the task. */
+  admitsRecords(now: number): boolean {
+    const since = this.task.pending.stragglerSince
+    this.dueAt ??= now
+    this.longestMs = Math.max(this.longestMs, now - since)
+    return since <= this.dueAt + MAX_ROUNDS * this.longestMs && !this.deps.ending.aborted
+  }
+
+  /** Warns about calls that do not complete, and throws if the task has to stop without them. */
+  check(): void {
+    const { world, settings, ending, dropped } = this.deps
+    const { id, pending } = this.task
+    const current = { rows: pending.count, at: world.now(), isEnding: ending.aborted }
+    const { rows, at, isEnding } = current
+    pending.waited(at - this.checkedAt)
+    this.checkedAt = at
+    if (rows !== this.answered.rows || isEnding !== this.answered.isEnding) this.answered = current
+    if (!dropped.aborted && at - this.answered.at < settings.closeTimeoutMs) return
+    if (isEnding)
+      throw new MillraceError('TIMED_OUT', `${rows} records were in pending calls when the task had to stop`, {
+        retriable: true,
+        fix: 'They will be reprocessed. Set a `timeout` on `mapAsync` or `predict`.',
+      })
+    const message = 'the commit is waiting for calls that do not complete: set a timeout for them'
+    settings.log.warn({ task: id, rows }, message)
+    this.answered = current
+  }
+}

@@ -1,0 +1,176 @@
+import { isDeepStrictEqual } from 'node:util'
+import { ErrorCode, isRetriable, type Logger } from '@millrace/base'
+import {
+  BatchError,
+  type Client,
+  type ConfigEntry,
+  isAuthorizationError,
+  KafkaError,
+  SendAllError,
+} from '@millrace/client'
+import { changelogTopic, type SubTopology } from '../../graph/topology.ts'
+import { StepError } from '../../task/step-error.ts'
+import { UnstorableError } from '../../task/store.ts'
+import { batchBytes, NO_LIMITS, RefusedError, type TopicLimits } from '../../task/topic-limits.ts'
+import type { RunSettings } from '../options.ts'
+import { type Refused, RefusedCommit } from './outputs.ts'
+import type { World } from '../world.ts'
+
+/** The default of a producer. */
+const BATCH_BYTES = 900_000
+/** Limits inferred from rejections expire with the first commit after this time, because the topic may accept more by then. */
+const LEARNED_MS = 60_000
+/** How long a record may be in flight to the broker. */
+const TRANSIT_MARGIN_MS = 60_000
+
+/** The topics that the tasks of a sub-topology write to. */
+export function writtenBy(
+  subTopology: SubTopology,
+  application: string,
+  { deadLetterTopic }: Pick<RunSettings, 'deadLetterTopic'>,
+): string[] {
+  const deadLetters = deadLetterTopic === null ? [] : [deadLetterTopic]
+  const changelogs = subTopology.stores.map((store) => changelogTopic(application, store))
+  return [...new Set([...subTopology.sinks.map(({ topic }) => topic), ...changelogs, ...deadLetters])]
+}
+
+/**
+ * The limits of the topics that a task writes. It reads their settings at each start. If a commit is still rejected, the settings have changed, the worker is
+ * not authorized to read them, or its clock differs from the broker's. It then infers the limit from the rejection, and the next attempt finds the record.
+ */
+export class WrittenTopics {
+  /** As in `TaskOptions`. It takes time, so it is enabled after the first commit with a value that could not be stored. */
+  checksState = false
+  private readonly world: World
+  private readonly client: Pick<Client, 'admin'>
+  private readonly topics: readonly string[]
+  private readonly log: Logger
+  private readonly settings = new Map<string, TopicLimits>()
+  /** Stricter than the settings. */
+  private readonly learned = new Map<string, TopicLimits>()
+  private learnedBatchBytes = BATCH_BYTES
+  private learnedAt = -Infinity
+
+  constructor(
+    { world, client }: { readonly world: World; readonly client: Pick<Client, 'admin'> },
+    topics: readonly string[],
+    log: Logger,
+  ) {
+    this.world = world
+    this.log = log
+    this.client = client
+    this.topics = topics
+  }
+
+  limits(topic: string): TopicLimits {
+    return this.learned.get(topic) ?? this.settings.get(topic) ?? NO_LIMITS
+  }
+
+  /** A size that all topics accept: a transaction cannot split a rejected batch. The producer only estimates the last record of a batch. */
+  get maxBatchBytes(): number {
+    const min = Math.min(...this.topics.map((topic) => this.limits(topic).maxBytes))
+    return Math.max(1, Math.floor(Math.min(this.learnedBatchBytes, 0.875 * min)))
+  }
+
+  /** Reads the settings. Resolves with whether they have changed. */
+  async read(): Promise<boolean> {
+    if (this.topics.length === 0) return false
+    const resources = this.topics.map((name) => ({ type: 'topic', name }) as const)
+    const outcomes = await this.client.admin.configs
+      .describe(resources, { documentation: false })
+      .catch((error: unknown) => (error instanceof BatchError ? error.outcomes : Promise.reject(error as Error)))
+    // Permission to write to a topic does not imply permission to read its settings.
+    const failure = outcomes.find((outcome) => outcome instanceof Error && !(outcome instanceof KafkaError))
+    if (failure instanceof Error) throw failure
+    let hasChanged = false
+    for (const [at, topic] of this.topics.entries()) {
+      const outcome = outcomes[at]
+      if (isAuthorizationError(outcome)) {
+        this.log.warn(
+          { error: outcome },
+          'cannot read the limits of a topic, so each rejected result restarts the task',
+        )
+        // The known limits may have been raised since, and must not fail a record.
+        if (this.settings.delete(topic)) hasChanged = true
+      }
+      if (outcome instanceof Error) continue
+      const limits = parseLimits(outcome as readonly ConfigEntry[])
+      if (isDeepStrictEqual(limits, this.settings.get(topic))) continue
+      this.settings.set(topic, limits)
+      this.learned.delete(topic)
+      hasChanged = true
+    }
+    return hasChanged
+  }
+
+  committed(): void {
+    if (this.world.now() - this.learnedAt < LEARNED_MS) return
+    this.learned.clear()
+    this.learnedBatchBytes = BATCH_BYTES
+  }
+
+  /** Resolves with whether this error has revealed a new limit, so that a retry can succeed. */
+  async learnFrom(error: Error): Promise<boolean> {
+    const isUnstorable = error instanceof UnstorableError
+    const isRefused =
+      error instanceof RefusedCommit || (error instanceof StepError && error.cause instanceof RefusedError)
+    if (error instanceof SendAllError && error.outcomes.some(isAborted) && !error.outcomes.some(endsTransaction)) {
+      // This is all that a transaction reports about a batch that was too large.
+      this.learnedBatchBytes = this.maxBatchBytes / 4
+      this.learnedAt = this.world.now()
+    }
+    if (!isUnstorable && !isRefused) return false
+    if (isUnstorable && !this.checksState) return (this.checksState = true)
+    // If the cluster does not respond now, the next attempt waits for it.
+    if (await this.read().catch(() => true)) return true
+    return error instanceof RefusedCommit && error.refused().filter((one) => this.learn(one)).length > 0
+  }
+
+  /** Returns whether the limit is new. */
+  private learn({ record, code }: Refused): boolean {
+    const { topic, key, timestamp } = record
+    const known = this.limits(topic)
+    let change: Partial<TopicLimits> | null = null
+    if (code === ErrorCode.INVALID_RECORD) change = key === null && !known.isCompacted ? { isCompacted: true } : null
+    else if (code !== ErrorCode.INVALID_TIMESTAMP)
+      change = batchBytes(record) <= known.maxBytes ? { maxBytes: batchBytes(record) - 1 } : null
+    else if (known.refusedTimes?.has(timestamp) !== true) {
+      const { beforeMs } = this.settings.get(topic) ?? NO_LIMITS
+      // It became too old in flight, and so would the next records of a backlog in each attempt.
+      const margin =
+        timestamp < this.world.wallMs() - beforeMs
+          ? { beforeMs: beforeMs - Math.min(TRANSIT_MARGIN_MS, beforeMs / 2) }
+          : {}
+      change = { ...margin, refusedTimes: new Set(known.refusedTimes).add(timestamp) }
+    }
+    if (change === null) return false
+    this.learned.set(topic, { ...known, ...change })
+    this.learnedAt = this.world.now()
+    return true
+  }
+}
+
+function isAborted(outcome: unknown): boolean {
+  return outcome instanceof KafkaError && outcome.code === ErrorCode.TRANSACTION_ABORTABLE
+}
+
+/** A reason for an abort that has nothing to do with sizes. */
+function endsTransaction(outcome: unknown): boolean {
+  return isRetriable(outcome) || (outcome instanceof KafkaError && outcome.code === ErrorCode.INVALID_PRODUCER_EPOCH)
+}
+
+export function parseLimits(configs: readonly Pick<ConfigEntry, 'name' | 'value'>[]): TopicLimits {
+  const text = (name: string): string | null => configs.find((one) => one.name === name)?.value ?? null
+  const min = (...names: string[]): number => Math.min(...names.map((name) => Number(text(name) ?? Infinity)))
+  // Before Kafka 3.6 there was one limit for both directions.
+  const limitMs = (name: string): number =>
+    text('message.timestamp.type') === 'LogAppendTime'
+      ? Infinity
+      : min(text(name) === null ? 'message.timestamp.difference.max.ms' : name)
+  return {
+    maxBytes: Math.min(NO_LIMITS.maxBytes, min('max.message.bytes', 'segment.bytes')),
+    isCompacted: text('cleanup.policy')?.includes('compact') === true,
+    beforeMs: limitMs('message.timestamp.before.max.ms'),
+    afterMs: limitMs('message.timestamp.after.max.ms'),
+  }
+}

@@ -1,0 +1,178 @@
+import { isRetriable } from '@millrace/base'
+import type { Client, ConsumedRecord } from '@millrace/client'
+import { Input, type InputPosition } from './input.ts'
+import { OutageWatch, type OutageWatchDeps } from '../outage-watch.ts'
+import type { World } from '../world.ts'
+
+/** For how long a partition is assumed to be caught up. */
+const CHECKED_MS = 100
+const RETRY_MS = 5
+
+export interface InputsDeps extends OutageWatchDeps {
+  readonly client: Client
+  readonly watch: { readonly outage: Pick<OutageWatch, 'isRecent'> }
+}
+
+/** The partitions that a task reads. It interleaves them by event time, so records wait until those that the cluster has in the other topics have been fetched. */
+export class Inputs {
+  private readonly world: World
+  private readonly client: Client
+  private readonly all: readonly Input[]
+  private readonly outages: { readonly partitions: OutageWatch; readonly cluster: Pick<OutageWatch, 'isRecent'> }
+  private readonly idleMs: number
+  private readonly testClock: { now(): number } | null
+  /** By input: when it was last known to be caught up with its partition. */
+  private readonly atEnd = new Map<Input, number>()
+  private readonly createdAt: number
+  /** How far the wall clock was ahead of the monotonic clock at that time. */
+  private readonly startedAt: number
+  /** By input without a buffered record: since when its partition has more records, which an open transaction may hold back. */
+  private readonly heldSince = new Map<Input, number>()
+  private isFetchingEnds = false
+  private wake: (() => void) | null = null
+  private isWoken = false
+  private failure: { readonly error: unknown } | null = null
+
+  /** A partition is treated as idle for up to `idleMs` after it was last seen to have no more records. */
+  constructor(deps: InputsDeps, positions: readonly InputPosition[], idleMs: number) {
+    const { world, client, settings, watch } = deps
+    this.outages = { partitions: new OutageWatch(deps), cluster: watch.outage }
+    this.world = world
+    this.createdAt = world.now()
+    this.startedAt = world.wallMs() - this.createdAt
+    this.testClock = settings.clock
+    this.client = client
+    this.idleMs = idleMs
+    this.all = positions.map((position) => new Input(client, position, () => this.changed()))
+  }
+
+  /**
+   * The clock for event time. It is monotonic, or a correction of the wall clock would close windows too early. It pauses while it is unknown whether
+   * the partitions are idle, such as while no broker responds: their next records may belong to those windows.
+   */
+  clock(): number {
+    const now = this.world.now()
+    const limit = now - this.idleMs
+    const seen = (input: Input): number => this.atEnd.get(input) ?? this.createdAt
+    const unsure = this.all.filter((input) => input.head === undefined && seen(input) < limit)
+    if (unsure.length > 0 && !this.isFetchingEnds) void this.fetchEndOffsets(unsure)
+    const standsStillMs = unsure.length === 0 ? 0 : limit - Math.min(...unsure.map(seen))
+    // Record timestamps are integers.
+    return Math.floor((this.testClock?.now() ?? this.startedAt + now) - standsStillMs)
+  }
+
+  /** `clock` without its pauses. */
+  get now(): number {
+    return Math.floor(this.testClock?.now() ?? this.startedAt + this.world.now())
+  }
+
+  /** The next record of each partition that has one. Empty when a record must arrive first. */
+  heads(): ConsumedRecord[] {
+    if (this.failure !== null) throw this.failure.error
+    const only = this.all.length === 1 ? this.all[0]?.head : undefined
+    if (only !== undefined) return [only]
+    const heads: ConsumedRecord[] = []
+    for (const { head } of this.all) if (head !== undefined) heads.push(head)
+    if (heads.length === 0 || heads.length === this.all.length) return heads
+    return this.areAtEnd(this.all.filter(({ head }) => head === undefined)) ? heads : []
+  }
+
+  /** Consumes one of the `heads`. */
+  consume(record: ConsumedRecord): void {
+    const input = this.all.find(({ topic }) => topic === record.topic) as Input
+    input.consume()
+    if (this.heldSince.size > 0) this.heldSince.delete(input)
+  }
+
+  /** Topics with buffered records, or that may have records from before the start or from an outage. */
+  get unread(): string[] {
+    const unseen = this.all.filter((input) => input.head === undefined && !this.atEnd.has(input))
+    if (unseen.length > 0 && !this.isFetchingEnds) void this.fetchEndOffsets(unseen)
+    if (this.outages.partitions.isRecent || this.outages.cluster.isRecent) return this.all.map(({ topic }) => topic)
+    return this.all.filter((input) => input.head !== undefined || unseen.includes(input)).map(({ topic }) => topic)
+  }
+
+  /** The offsets after the records that were consumed. */
+  get offsets(): readonly InputPosition[] {
+    return this.all.map(({ topic, partition, offset }) => ({ topic, partition, offset }))
+  }
+
+  /** Resolves when there may be a record, and after `ms` at the latest. */
+  async wait(ms: number): Promise<void> {
+    if (!this.isWoken) await this.sleep(ms)
+    this.isWoken = false
+  }
+
+  /** Wakes the current `wait`, or the next one. */
+  changed(): void {
+    this.isWoken = true
+    this.wake?.()
+  }
+
+  close(): void {
+    for (const input of this.all) input.close()
+  }
+
+  private sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const end = (): void => {
+        timer.cancel()
+        this.wake = null
+        resolve()
+      }
+      const timer = this.world.after(ms, () => {
+        for (const input of this.all) if (this.failure === null) this.guard(() => input.skipMarkers())
+        end()
+      })
+      this.wake = end
+    })
+  }
+
+  private areAtEnd(empty: readonly Input[]): boolean {
+    const limit = this.world.now() - CHECKED_MS
+    const unsure = empty.filter((input) => (this.atEnd.get(input) ?? -Infinity) < limit)
+    if (unsure.length === 0) return true
+    if (!this.isFetchingEnds) void this.fetchEndOffsets(unsure)
+    return false
+  }
+
+  /** Fetches the end offsets of partitions without a buffered record. */
+  private async fetchEndOffsets(inputs: readonly Input[]): Promise<void> {
+    this.isFetchingEnds = true
+    try {
+      const { admin } = this.client
+      const partitions = inputs.map(({ topic, partition }) => ({ topic, partition }))
+      const ends = await this.outages.partitions.observe(admin.partitionOffsets(partitions, 'latest'))
+      if (ends.includes(null)) this.outages.partitions.note()
+      // An open transaction is waited for no longer than an idle input. After that, its records are ignored for now.
+      const limit = this.world.now() - 2 * this.idleMs
+      const isOverdue = (input: Input): boolean => (this.heldSince.get(input) ?? Infinity) < limit
+      const stable = inputs.some(isOverdue) ? await admin.partitionOffsets(partitions, 'last-stable') : ends
+      this.world.after(RETRY_MS, () => {
+        this.guard(() => {
+          const now = this.world.now()
+          for (const [at, input] of inputs.entries()) {
+            if (input.skipMarkers() >= (ends[at] ?? Infinity)) this.heldSince.delete(input)
+            else if (!this.heldSince.has(input)) this.heldSince.set(input, now)
+            if (input.offset >= ((isOverdue(input) ? stable : ends)[at] ?? Infinity)) this.atEnd.set(input, now)
+          }
+        })
+        this.isFetchingEnds = false
+        this.changed()
+      })
+    } catch (error) {
+      this.isFetchingEnds = false
+      if (!isRetriable(error)) this.failure = { error }
+      this.changed()
+    }
+  }
+
+  /** A timer cannot throw, so `heads` throws its error. */
+  private guard(run: () => void): void {
+    try {
+      run()
+    } catch (error) {
+      this.failure = { error }
+    }
+  }
+}

@@ -1,0 +1,91 @@
+import type { Assignment, Client, ConsumedRecord, Consumer } from '@millrace/client'
+import { isPlausible } from '../../task/event-time.ts'
+import { checkReached } from '../state/restore.ts'
+import type { World } from '../world.ts'
+
+/** For all partitions together. */
+const PREFETCH_BYTES = 32 << 20
+/** A merged batch is applied without yielding to the event loop, and its changes are written at once. */
+const MAX_BATCH_RECORDS = 10_000
+
+/** A partition, and the offset that a load must at least reach. */
+export interface Backlog {
+  readonly assignment: Assignment & { readonly partition: number }
+  readonly end: number
+}
+
+interface Cursor {
+  readonly batches: AsyncIterator<readonly ConsumedRecord[]>
+  records: readonly ConsumedRecord[]
+  at: number
+}
+
+/**
+ * Reads partitions to their ends, each in offset order, and interleaves those of a topic by timestamp. After partitions were added, a key has its old value
+ * in one partition and its new value in another, and compaction removes neither.
+ */
+export async function* readMerged(
+  { world, client }: { readonly world: World; readonly client: Client },
+  backlogs: readonly Backlog[],
+  signal: AbortSignal,
+): AsyncGenerator<readonly ConsumedRecord[]> {
+  for (const partitions of Map.groupBy(backlogs, ({ assignment }) => assignment.topic).values()) {
+    if (signal.aborted) return
+    const prefetchBytes = Math.ceil(PREFETCH_BYTES / partitions.length)
+    const consumers = partitions.map((one) =>
+      client.consumer({ assign: [one.assignment], until: 'end', prefetchBytes }),
+    )
+    const close = (): void => consumers.forEach((consumer) => consumer.close())
+    signal.addEventListener('abort', close)
+    try {
+      const cursors = partitions.map((one, at) => ({
+        batches: readBacklog(consumers[at] as Consumer, one, signal),
+        records: [],
+        at: 0,
+      }))
+      // A closed consumer looks like one that has reached its end.
+      for (let open = await refill(cursors); open.length > 0 && !signal.aborted; open = await refill(open))
+        yield takeOldest(open, world.wallMs())
+    } finally {
+      signal.removeEventListener('abort', close)
+      close()
+    }
+  }
+}
+
+async function* readBacklog(
+  consumer: Consumer,
+  { assignment, end }: Backlog,
+  signal: AbortSignal,
+): AsyncGenerator<readonly ConsumedRecord[]> {
+  yield* consumer.batches()
+  if (!signal.aborted) checkReached(consumer, assignment.topic, end)
+}
+
+/** Resolves with the cursors that have a next record. */
+async function refill(cursors: readonly Cursor[]): Promise<Cursor[]> {
+  const hasRecord = ({ records, at }: Cursor): boolean => at < records.length
+  const read = async (cursor: Cursor): Promise<void> => {
+    const { value, done } = await cursor.batches.next()
+    if (done !== true) [cursor.records, cursor.at] = [value, 0]
+  }
+  await Promise.all(cursors.filter((cursor) => !hasRecord(cursor)).map(read))
+  return cursors.filter(hasRecord)
+}
+
+/**
+ * Takes records up to the limit, or until a cursor needs its next batch. One with an implausible timestamp comes first,
+ * so that it does not delay its partition.
+ */
+function takeOldest(cursors: readonly Cursor[], now: number): ConsumedRecord[] {
+  const nextTime = ({ records, at }: Cursor): number => {
+    const { timestamp } = records[at] as ConsumedRecord
+    return isPlausible(timestamp, now) ? timestamp : -Infinity
+  }
+  const taken: ConsumedRecord[] = []
+  for (;;) {
+    const oldest = cursors.reduce((a, b) => (nextTime(b) < nextTime(a) ? b : a))
+    taken.push(oldest.records[oldest.at++] as ConsumedRecord)
+    if (oldest.at === oldest.records.length || taken.length === MAX_BATCH_RECORDS) return taken
+  }
+}

@@ -1,0 +1,158 @@
+import { createHash } from 'node:crypto'
+import type { NewOffset } from '@millrace/client'
+import { stateSignature } from '../../graph/difference.ts'
+import type { History } from '../../graph/history.ts'
+import type { Node } from '../../graph/node.ts'
+import { changelogTopic, inputsOf, subTopologyName, type SubTopology, storesOf } from '../../graph/topology.ts'
+import type { StoreSpec } from '../../task/store.ts'
+import type { Logs, TaskScope } from '../input/logs.ts'
+import { type CommitMetadata, readCommitMetadata, type ChangelogStartOffsets } from './offset-metadata.ts'
+import type { StatePosition } from '../state/state.ts'
+
+/** By store: where its changes start in the changelog. */
+export type StoreStartOffsets = Readonly<Record<string, number>>
+
+/** The store is a table that is new, or has no changelog as in earlier versions: its state is derived from its source topic. */
+export const FROM_SOURCE_TOPIC = -1
+
+/** Whether the group has offsets committed by the task, only offsets set manually, only those of other tasks, or none (at first, or after they expired). */
+export type CommitOrigin = 'own' | 'set' | 'others' | 'none'
+
+/** What the last commits of a task record about its stores. */
+export interface CommittedStartOffsets {
+  /** Null if the offsets were committed by an earlier version of this library, or not at all. */
+  readonly startOffsets: ChangelogStartOffsets | null
+  /** The stores of steps that these commits did not have. */
+  readonly added?: readonly string[]
+  /** As in `StepContext`. */
+  readonly adopting?: readonly string[]
+}
+
+interface StoreFacts extends CommittedStartOffsets, TaskScope {
+  readonly logs: Logs
+  readonly position: StatePosition
+  readonly committed: CommitOrigin
+}
+
+/** Looks up each store separately, because the topics of a sub-topology may have been in several. `committed` has the offsets of one partition. */
+export function committedStartOffsets(
+  subTopology: SubTopology,
+  committed: readonly NewOffset[],
+  since: History['since'],
+): CommittedStartOffsets {
+  const ids = storeIds(subTopology)
+  const commits = committed
+    .map((one) => ({ ...readCommitMetadata(one), topic: one.topic }))
+    .toSorted((a, b) => (b.at ?? 0) - (a.at ?? 0))
+  const found: Record<string, number> = {}
+  const added: string[] = []
+  const adopting: string[] = []
+  for (const step of subTopology.steps)
+    for (const { name, owner } of step.stores) {
+      const [id, first] = [ids.get(name) ?? '', since[owner ?? step.name] ?? 0]
+      let last = decidingCommit(subTopology, { step: step.name, id }, commits)
+      if (owner !== undefined) {
+        const tables = upstreamNodes(subTopology, step.name).flatMap(storesOf)
+        last = latestCommit(
+          tables.map((table) => ids.get(table.name) ?? ''),
+          last,
+          commits,
+        )
+        // An earlier release has emitted rows without recording them, for all steps that its version had.
+        if ((last?.version ?? 0) >= first && (last?.adopting?.includes(name) ?? true)) adopting.push(name)
+      }
+      const start = (last?.version ?? Infinity) < first ? undefined : last?.startOffsets?.[id]
+      if (start !== undefined) found[id] = start
+      else if (last !== undefined) added.push(name)
+    }
+  return { startOffsets: Object.keys(found).length + added.length === 0 ? null : found, added, adopting }
+}
+
+type TopicCommit = CommitMetadata & { readonly topic: string }
+
+/** The commit that has a store, or would have it if the step had existed. `commits` is sorted newest first. */
+function decidingCommit(
+  subTopology: SubTopology,
+  { step, id }: { readonly step: string; readonly id: string },
+  commits: readonly TopicCommit[],
+): TopicCommit | undefined {
+  const feeding = new Set(
+    upstreamNodes(subTopology, step).flatMap((node) => (node.kind === 'source' ? node.topic : [])),
+  )
+  const has = ({ startOffsets = {} }: TopicCommit): boolean => id in startOffsets
+  // Without a version, the commit of a topic that is no longer read may belong to an earlier step with this name.
+  const found = commits.find((one) => has(one) && (one.version !== undefined || feeding.has(one.topic)))
+  const own = subTopology.sources.map(({ topic }) => topic)
+  if (found !== undefined || !commits.some(({ topic }) => own.includes(topic))) return found
+  // Earlier versions of this library wrote start offsets only with the first topic of the sub-topology, which the application may no longer read.
+  const topics = commits.some(({ topic }) => feeding.has(topic))
+    ? feeding
+    : new Set([subTopologyName(subTopology), ...own])
+  return commits.find((one) => one.startOffsets !== undefined && (has(one) || topics.has(one.topic)))
+}
+
+/**
+ * Returns the newest commit that shares one of these stores with `commit`. The offset of a former input keeps its
+ * metadata, but the record of emitted rows that it lists is stale once their tables have been committed without it.
+ */
+function latestCommit(
+  ids: readonly string[],
+  commit: TopicCommit | undefined,
+  commits: readonly TopicCommit[],
+): TopicCommit | undefined {
+  const shared = ids.filter((id) => commit?.startOffsets?.[id] !== undefined)
+  // The commit of an older version can only seem newer, because the clocks of the workers differ.
+  const later = commits.filter(({ version = 0 }) => version >= (commit?.version ?? 0))
+  return later.find(({ startOffsets = {} }) => shared.some((id) => id in startOffsets)) ?? commit
+}
+
+function upstreamNodes({ nodes }: SubTopology, step: string): Node[] {
+  const names = new Set([step])
+  for (const node of nodes.toReversed())
+    if (names.has(node.name)) for (const input of inputsOf(node)) names.add(input.node)
+  return nodes.filter(({ name }) => names.has(name))
+}
+
+/** Determines which range of each changelog belongs to the current steps. */
+export function resolveStartOffsets(facts: StoreFacts): StoreStartOffsets {
+  const ids = storeIds(facts.subTopology)
+  const start = (store: StoreSpec): number =>
+    facts.startOffsets?.[ids.get(store.name) ?? ''] ?? defaultStartOffset(facts, store)
+  return Object.fromEntries(facts.subTopology.stores.map((store) => [store.name, start(store)]))
+}
+
+/** Where a store starts if the committed offsets do not mention it. */
+function defaultStartOffset({ topology, logs, position, added = [], committed }: StoreFacts, store: StoreSpec): number {
+  const { begins: storeStarts = {}, changelogs, topicIds } = position
+  const hasLocalState = changelogs[store.name] !== undefined
+  const topic = changelogTopic(topology.name, store)
+  // A release that does not know the record of emitted rows has made it stale.
+  const isAdded = added.includes(store.name) || (store.owner !== undefined && committed === 'own')
+  // The topic of a new table may have been read before.
+  if (isAdded && store.topic !== undefined) return FROM_SOURCE_TOPIC
+  // The commit was made by an earlier version of this library.
+  if (committed === 'own' && !isAdded) return store.seed === undefined ? 0 : FROM_SOURCE_TOPIC
+  const { latest = 0, topicId } = logs.get(topic) ?? {}
+  // The step has committed nothing, so the content of its changelog belongs to another step.
+  if (isAdded || (committed === 'others' && !hasLocalState)) return latest
+  const known = topicIds[topic] === topicId ? storeStarts[store.name] : undefined
+  if (store.seed === undefined || (known !== undefined && latest > 0)) return known ?? 0
+  return latest === 0 && (committed === 'set' || hasLocalState) ? FROM_SOURCE_TOPIC : 0
+}
+
+/** For the next commit. */
+export function startOffsetsById(subTopology: SubTopology, storeStarts: StoreStartOffsets): ChangelogStartOffsets {
+  return Object.fromEntries(Array.from(storeIds(subTopology), ([store, id]) => [id, storeStarts[store] ?? 0]))
+}
+
+/** By store: an ID that only the same store of a compatible step has. It must be short, because it is committed for each partition. */
+function storeIds({ nodes }: SubTopology): ReadonlyMap<string, string> {
+  return new Map(
+    nodes.flatMap((node) =>
+      storesOf(node).map(({ name }) => {
+        const structure = node.kind === 'step' ? stateSignature(node) : ''
+        return [name, createHash('sha256').update(`${name} ${structure}`).digest('base64url').slice(0, 8)] as const
+      }),
+    ),
+  )
+}

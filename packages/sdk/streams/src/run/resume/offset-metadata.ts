@@ -1,0 +1,134 @@
+import { deflateRawSync, inflateRawSync } from 'node:zlib'
+import type { NewOffset } from '@millrace/client'
+import type { ChannelTimes } from '../../task/event-time.ts'
+
+/**
+ * Where the changes of a store start in its changelog, by store identity. A step can reuse the name and the changelog of a dropped step, but not its state:
+ *
+ * 1. Version 1 counts orders in the step `totals`, and writes offsets 0 to 99 of its changelog.
+ * 2. Version 2 drops the step, and the topic stays. Version 3 adds a new `totals`, which must start empty.
+ * 3. Its commits record the start offset 100. Otherwise the next owner of the task would restore the counts of version 1.
+ */
+export type ChangelogStartOffsets = Readonly<Record<string, number>>
+
+/** What the metadata of an offset contains besides the watermarks. Earlier versions ignore it. */
+export interface CommitMetadata {
+  /** The topic ID. An offset is meaningless in a recreated topic. */
+  readonly id?: string | undefined
+  /** When it was committed, in milliseconds since 1970. */
+  readonly at?: number
+  readonly startOffsets?: ChangelogStartOffsets | undefined
+  /** Whether the table must still be compared with the topic. */
+  readonly isUnchecked?: true
+  /** As in `StepContext`. It is missing in the commits of releases that do not record what they emit. */
+  readonly adopting?: readonly string[] | undefined
+  /** The entry of the topic in `TableSchemas`. */
+  readonly schema?: string | undefined
+  /** The application version. */
+  readonly version?: number | undefined
+  /** The offset itself, because a tool may set another one and keep the metadata. */
+  readonly offset?: number
+  /** Identifies the changelogs that the records of the topic reach. */
+  readonly changelogs?: ChangelogHashes | undefined
+}
+
+/** The stored form, in which `startOffsets` is named `lives`. */
+type StoredMetadata = Omit<CommitMetadata, 'startOffsets'> & { readonly lives?: ChangelogStartOffsets | undefined }
+
+/**
+ * A hash of the names of some steps, and one of the IDs of their first changelogs. If there are further changelogs,
+ * such as those of timers, hashes of their names and IDs follow. Earlier releases neither write nor read these.
+ */
+export type ChangelogHashes = readonly [steps: string, ids: string, further?: string, furtherIds?: string]
+
+/** The watermarks of the sources that read a topic. */
+type SourceTimes = readonly (readonly [source: string, times: ChannelTimes])[]
+
+/** No source has these names. */
+const ABOUT = '@'
+const SHORT = '@short'
+
+/** The default of `offset.metadata.max.bytes`. */
+const MAX_METADATA = 4096
+
+/** It is compressed, because it must be shorter than 4096 bytes for hundreds of tasks that write to a repartition topic. */
+export function encodeMetadata(own: SourceTimes, { startOffsets, ...others }: CommitMetadata): string {
+  const details: StoredMetadata = { ...others, lives: startOffsets }
+  // Earlier versions can read only the first form, which hundreds of partitions may make too long.
+  const forms = [
+    () => own,
+    () => own.map(([name, all]) => [SHORT, [name, deltaEncode(all)]]),
+    // The watermark suffices to detect late records. The upstream tasks will report the rest.
+    () => own.map(([name, { '': reached }]) => [name, reached === undefined ? {} : { '': reached }]),
+  ]
+  let metadata = ''
+  for (const form of forms) {
+    metadata = deflateRawSync(JSON.stringify([...form(), [ABOUT, details]])).toString('base64')
+    if (metadata.length <= MAX_METADATA) break
+  }
+  return metadata
+}
+
+export function readWatermarks(committed: NewOffset): SourceTimes {
+  return decodeMetadata(committed).filter(([name]) => name !== ABOUT) as SourceTimes
+}
+
+export function readCommitMetadata(committed: NewOffset): CommitMetadata {
+  const [, details = {}] = decodeMetadata(committed).find(([name]) => name === ABOUT) ?? []
+  const { lives: startOffsets, ...others }: StoredMetadata = details
+  return { ...others, startOffsets }
+}
+
+/** Whether the offset was set manually, and no task has committed one since. */
+export function wasSetManually(committed: NewOffset): boolean {
+  return (
+    decodeMetadata(committed).length === 0 ||
+    (readCommitMetadata(committed).offset ?? committed.offset) !== committed.offset
+  )
+}
+
+/** The newest application version that has committed offsets of these topics. Infinity if the group's offsets do not record it. */
+export function findLastActiveVersion(all: readonly NewOffset[], topics: readonly string[]): number {
+  const committed = all.filter(({ topic }) => topics.includes(topic))
+  if (committed.length === 0 || committed.some(wasSetManually)) return Infinity
+  return committed.reduce((last, one) => Math.max(last, readCommitMetadata(one).version ?? 0), 0)
+}
+
+/** Delta-encodes timestamps that are close together: the first one, and then the name, the watermark and the idle start of each channel. */
+type DeltaTimes = readonly [first: number, channels: readonly (string | number | null)[]]
+
+function deltaEncode(times: ChannelTimes): DeltaTimes {
+  const all = Object.entries(times)
+  const first = Math.min(...all.flatMap(([, [time]]) => time ?? []))
+  const base = Number.isFinite(first) ? first : 0
+  const channels = all.flatMap(([name, [time, idleFrom]]) => [
+    name,
+    time === null ? null : time - base,
+    idleFrom === null ? null : idleFrom - (time ?? base),
+  ])
+  return [base, channels]
+}
+
+function deltaDecode([base, channels]: DeltaTimes): ChannelTimes {
+  const times: Record<string, readonly [number | null, number | null]> = {}
+  for (let at = 0; at < channels.length; at += 3) {
+    const [name, since, silence] = channels.slice(at, at + 3) as [string, number | null, number | null]
+    const time = since === null ? null : base + since
+    times[name] = [time, silence === null ? null : (time ?? base) + silence]
+  }
+  return times
+}
+
+function decodeMetadata({ metadata = '' }: NewOffset): [source: string, times: ChannelTimes | StoredMetadata][] {
+  if (metadata === '') return []
+  try {
+    const entries = JSON.parse(inflateRawSync(Buffer.from(metadata, 'base64')).toString()) as [string, unknown][]
+    return entries.map(([name, value]) => {
+      if (name !== SHORT) return [name, value as ChannelTimes | StoredMetadata]
+      const [source, short] = value as readonly [string, DeltaTimes]
+      return [source, deltaDecode(short)]
+    })
+  } catch {
+    return []
+  }
+}

@@ -1,0 +1,42 @@
+import { MillraceError } from '@millrace/base'
+import type { Client, NewOffset, NewTopic } from '@millrace/client'
+import { ANY_TIME } from '../../graph/describe.ts'
+import { inputTopics, leaderless, type TaskScope } from '../input/logs.ts'
+import type { CommitRecord } from '../commit/outputs.ts'
+
+/** The copy of a committed offset whose records reach a state store. It outlasts a reset of the group's offsets. */
+export interface ProcessedOffset extends NewOffset {
+  /** The IDs of the changelogs that the records before the offset have reached. It does not cover changelogs created since. */
+  readonly states: readonly string[]
+}
+
+/** A task may have to read all of this topic, so its segments are small. */
+export function processedTopic(application: string): NewTopic {
+  const configs = { 'cleanup.policy': 'compact', 'segment.bytes': String(8 * 1024 * 1024), ...ANY_TIME }
+  return { name: `${application}-topology-offsets`, partitions: 1, configs }
+}
+
+export function processedRecord(application: string, offset: ProcessedOffset, timestamp: number): CommitRecord {
+  const [key, value] = [Buffer.from(`${offset.topic}-${offset.partition}`), Buffer.from(JSON.stringify(offset))]
+  return { topic: processedTopic(application).name, partition: 0, key, value, timestamp }
+}
+
+/** By input. All tasks share one partition, so an open transaction of another task can hide the last commit. This then rejects with a retriable error. */
+export async function readProcessed(client: Client, task: TaskScope): Promise<Map<string, ProcessedOffset>> {
+  const topic = processedTopic(task.topology.name).name
+  const keys = inputTopics(task.subTopology).map((input) => `${input}-${task.partition}`)
+  const isOwn = (key: Uint8Array | null): boolean => key !== null && keys.includes(Buffer.from(key).toString())
+  const [stable] = await client.admin.partitionOffsets([{ topic, partition: 0 }], 'last-stable')
+  if (typeof stable !== 'number') throw leaderless(topic, 0)
+  const assign = [{ topic, partition: 0, from: { offset: stable } }]
+  const hidden = `Cannot read the last commit of the task from ${topic}: a transaction at offset ${stable} is still open.`
+  for await (const { key } of client.consumer({ assign, until: 'end', committedOnly: false }))
+    if (isOwn(key))
+      throw new MillraceError('REQUEST_REFUSED', hidden, { retriable: true, fix: 'The task retries automatically.' })
+  const found = new Map<string, ProcessedOffset>()
+  for await (const { key, value } of client.consumer({ assign: [{ topic }], until: 'end' })) {
+    const last = isOwn(key) && value !== null ? (JSON.parse(Buffer.from(value).toString()) as ProcessedOffset) : null
+    if (last !== null) found.set(last.topic, last)
+  }
+  return found
+}

@@ -1,0 +1,343 @@
+// Where a task resumes. Three records say how far it has come, and each can be missing:
+//
+// 1. The offsets of the group decide. An operator can set or delete them, and they expire.
+// 2. The position of the local state stands in for missing offsets, if that state has every change of the changelogs.
+// 3. The processed offsets, a copy of each commit in a compacted topic, are the lower bound: before them a step would count records twice. They cannot
+//    decide, because workers of earlier releases commit without them.
+//
+// A record counts only for the topic IDs that it names. Local state from before a restore of the cluster is deleted before it gets here (`restore-counts.ts`).
+import { hash } from 'node:crypto'
+import { MillraceError } from '@millrace/base'
+import type { NewOffset } from '@millrace/client'
+import type { TopicOrigin } from '@millrace/client/internal'
+import type { NodeDescription } from '../../graph/describe.ts'
+import { formatList } from '../../graph/difference.ts'
+import type { History } from '../../graph/history.ts'
+import { type Lineage, topicsReadBy } from '../../graph/lineage.ts'
+import { changelogTopic, storesOf } from '../../graph/topology.ts'
+import { type StoreStartOffsets, resolveStartOffsets } from './changelog-start-offsets.ts'
+import { inputTopics, type Log, type Logs, type TaskScope } from '../input/logs.ts'
+import {
+  readCommitMetadata,
+  type ChangelogHashes,
+  encodeMetadata,
+  readWatermarks,
+  wasSetManually,
+} from './offset-metadata.ts'
+import type { ProcessedOffset } from './processed-offsets.ts'
+import { committedState, type Progress } from './progress.ts'
+import type { StatePosition } from '../state/state.ts'
+
+/** Everything that the decision depends on. */
+export interface ResumeFacts extends TaskScope {
+  readonly lineage: Lineage
+  readonly since: History['since']
+  readonly onOutOfRange: 'fail' | 'earliest' | 'latest'
+  readonly logs: Logs
+  /** The IDs of the task's inputs and internal topics, and of the changelogs that its records reach. */
+  readonly ids: ReadonlyMap<string, string>
+  /** The topics that a migration has copied. They have new IDs, but the copied commits name the former ones. */
+  readonly origins: ReadonlyMap<string, TopicOrigin | null>
+  /** The offsets of the whole group. */
+  readonly committed: readonly NewOffset[]
+  readonly processed: ReadonlyMap<string, ProcessedOffset>
+  readonly position: StatePosition
+  /** A changelog with records that the offsets of the local state do not account for. */
+  readonly unapplied: string | null
+}
+
+export interface Resumption extends Progress {
+  readonly storeStarts: StoreStartOffsets
+  /** By input: the IDs of the changelogs that its records reach. Null if no input reaches one. */
+  readonly states: ReadonlyMap<string, readonly string[]> | null
+}
+
+interface Input extends Log {
+  readonly topic: string
+  readonly commit: NewOffset | undefined
+  /** The group has no offset, or one that an operator has set. */
+  readonly isLost: boolean
+  /** The last commit whose records are in the present state. It can belong to an earlier topic with this name. */
+  readonly last: ProcessedOffset | undefined
+  /** The stateful steps that its records reach. */
+  readonly steps: readonly NodeDescription[]
+}
+
+const SET_OFFSETS =
+  'Set the offsets of the group to where the application should resume, for example with admin.groups.alterOffsets.'
+const START_OVER = 'the group and all internal topics of the application: it then starts over.'
+
+/** Throws if the task would count records twice, or would lack records or state. */
+export function decideResumption(facts: ResumeFacts): Resumption {
+  const { subTopology, partition, committed, since, ids } = facts
+  const inputs = inputTopics(subTopology).flatMap((topic) => describeInput(facts, topic) ?? [])
+  const migrated = inputs.filter((input) => isMigrated(facts, input))
+  for (const input of migrated) checkMigration(facts, input)
+  const local = localOffsets(facts, inputs)
+  const starts = inputs.map((input) => ({ ...input, ...findStart(facts, input, local) }))
+  for (const { topic, isUnchecked } of starts) if (isUnchecked) checkPartitionCount(facts, topic, inputs)
+  const recalled = starts.flatMap((start) => (start.isLost ? (recallCommit(facts, start) ?? []) : []))
+  const kept = committed.filter((one) => one.partition !== partition || !recalled.some((to) => to.topic === one.topic))
+  const found = {
+    ...committedState(subTopology, partition, [...kept, ...recalled], since),
+    committed: committedState(subTopology, partition, committed).committed,
+  }
+  const feedsState = inputs.some(({ steps }) => steps.length > 0)
+  const isOfEarlierRelease = inputs.some(({ commit }) => commit && readCommitMetadata(commit).offset === undefined)
+  const topics = [...ownTopics(facts), ...inputs.map(({ topic }) => topic)]
+  return {
+    ...found,
+    offsets: starts.map(({ topic, offset }) => ({ topic, partition, offset })),
+    ...(Object.keys(local).length === 0 && inputs.every(isUnread) && { adopting: [] }),
+    storeStarts: resolveStartOffsets({ ...facts, ...found }),
+    unchecked: starts.filter(({ isUnchecked }) => isUnchecked).map(({ topic }) => topic),
+    topicIds: Object.fromEntries(topics.map((topic) => [topic, ids.get(topic) ?? ''])),
+    changelogs: Object.fromEntries(inputs.map(({ topic }) => [topic, changelogHashes(facts, topic)])),
+    states: feedsState ? new Map(inputs.map(({ topic, steps }) => [topic, changelogIds(facts, steps)])) : null,
+    // The next migration knows only the IDs of this cluster.
+    isCommitMissing: migrated.length > 0 || inputs.some(({ isLost }) => isLost) || (feedsState && isOfEarlierRelease),
+  }
+}
+
+function isUnread({ commit, last }: Input): boolean {
+  return commit === undefined && last === undefined
+}
+
+/** The internal topics that a task reads or writes. */
+export function ownTopics({ topology, subTopology }: TaskScope): string[] {
+  const repartitions = [...subTopology.sources, ...subTopology.sinks].filter(({ role }) => role === 'repartition')
+  const changelogs = subTopology.stores.map((store) => changelogTopic(topology.name, store))
+  return [...new Set([...changelogs, ...repartitions.map(({ topic }) => topic)])]
+}
+
+/** Returns all changelogs that the records of these topics reach, also through repartition topics. */
+export function reachedChangelogs(
+  { topology, lineage }: Pick<ResumeFacts, 'topology' | 'lineage'>,
+  inputs: readonly string[],
+): string[] {
+  const reached = new Set(lineage.downstream(inputs).map(({ name }) => name))
+  const stores = topology.nodes.filter(({ name }) => reached.has(name)).flatMap(storesOf)
+  return stores.map((store) => changelogTopic(topology.name, store))
+}
+
+/** The ID of this topic identifies the state of a step. */
+function firstChangelog({ topology }: TaskScope, { stores: [first] }: NodeDescription): string {
+  return `${topology.name}-${first}-changelog`
+}
+
+function describeInput(facts: ResumeFacts, topic: string): Input | undefined {
+  const log = facts.logs.get(topic)
+  const commit = facts.committed.find((one) => one.topic === topic && one.partition === facts.partition)
+  const steps = facts.lineage.fedBy([topic])
+  const own = steps.filter(({ name }) => facts.subTopology.steps.some((step) => step.name === name))
+  const copy = facts.processed.get(topic)
+  // The copy is void once its changelogs are deleted: those of the task, or if it has none, those downstream.
+  const last = (own.length > 0 ? own : steps).some((step) => hasReached(facts, copy?.states, step)) ? copy : undefined
+  return log && { ...log, topic, commit, steps, last, isLost: commit === undefined || wasSetManually(commit) }
+}
+
+/** The offsets of the local state. A user who has deleted the group and all internal topics wants to start over, and gets none. */
+function localOffsets(facts: ResumeFacts, inputs: readonly Input[]): StatePosition['offsets'] {
+  const { topology, subTopology, partition, position, since, ids, unapplied } = facts
+  // Other tasks may have committed already. Only the changelog of an added step can hold the state of another step.
+  const mayHaveRun =
+    facts.committed.every((one) => one.partition !== partition) ||
+    Object.keys(position.changelogs).length > 0 ||
+    subTopology.steps.some(({ name, stores }) => stores.length > 0 && since[name] === undefined)
+  if (!mayHaveRun || inputs.some(({ commit }) => commit !== undefined)) return position.offsets
+  const expired = `The group ${topology.name} has no offsets for partition ${partition} any more`
+  const fix = `${SET_OFFSETS} Or delete ${START_OVER}`
+  const own = ownTopics(facts)
+  const kept = own.filter((topic) => position.topicIds[topic] === ids.get(topic))
+  const deleted = own.filter((topic) => position.topicIds[topic] !== undefined && !kept.includes(topic))
+  if (deleted.length > 0 && kept.length > 0)
+    refuse(`${expired}, and ${deleted.join(' and ')} was deleted, but not ${kept.join(' and ')}.`, fix)
+  // The state contains no record of a recreated input.
+  const isNew = ({ topic, topicId, last }: Input): boolean =>
+    !own.includes(topic) && isOfDeletedTopic(facts, last) && position.topicIds[topic] !== topicId
+  const problem = `the state in ${unapplied} contains records that it has processed. They would be counted twice.`
+  if (unapplied !== null && !inputs.every(isNew)) refuse(`${expired}, but ${problem}`, fix)
+  return deleted.length === 0 ? position.offsets : {}
+}
+
+function findStart(
+  facts: ResumeFacts,
+  input: Input,
+  local: StatePosition['offsets'],
+): { readonly offset: number; readonly isUnchecked: boolean } {
+  const { topology, subTopology, position, ids } = facts
+  const { topic, topicId, commit, isLost, last } = input
+  // Deleting a topic deletes its offsets. The local state then has its previous ID, unless that state belongs to another cluster.
+  const changelog = subTopology.stores[0] && changelogTopic(topology.name, subTopology.stores[0])
+  const isOfCluster = changelog !== undefined && position.topicIds[changelog] === ids.get(changelog)
+  const localId = commit === undefined && isOfCluster ? position.topicIds[topic] : undefined
+  const isRecreated = localId === undefined ? isOfDeletedTopic(facts, commit ?? last) : localId !== topicId
+  if (commit !== undefined && !isLost && !isRecreated) checkChangelogs(facts, commit, input.steps)
+  const stored = (position.topicIds[topic] ?? topicId) === topicId ? local[topic] : undefined
+  const wanted = commit?.offset ?? (isRecreated ? (position.offsets[topic] ?? last?.offset ?? 0) : stored)
+  const wasUnchecked = commit !== undefined && readCommitMetadata(commit).isUnchecked === true
+  return {
+    offset: withinLog(facts, input, wanted ?? input.earliest, isRecreated),
+    isUnchecked: isRecreated || wasUnchecked || (isLost && isOfDeletedTopic(facts, last)),
+  }
+}
+
+function withinLog(facts: ResumeFacts, input: Input, wanted: number, isRecreated: boolean): number {
+  const { topic, earliest, latest } = input
+  if (!isRecreated && wanted >= earliest && wanted <= latest) return wanted
+  if (facts.onOutOfRange !== 'fail') return input[facts.onOutOfRange]
+  const problem = isRecreated
+    ? `has offsets from ${earliest} to ${latest} now: the topic was deleted and recreated`
+    : wanted < earliest
+      ? `begins at offset ${earliest} now: records were deleted before they were processed`
+      : `ends at offset ${latest} now: the topic was recreated or has lost records`
+  return refuse(
+    `The task must resume at offset ${wanted} of topic ${topic} partition ${facts.partition}, which ${problem}.`,
+    isRecreated
+      ? `To get the old topic back, see "millrace topic undelete ${topic}". If the new one is a copy with the same offsets, set the group to offset ${wanted} of this partition with "millrace group reset-offsets". Only if all its records are new, set onOutOfRange to 'earliest' to process them, or to 'latest' to skip them.`
+      : "Set onOutOfRange to 'earliest' to resume at the first remaining record, or to 'latest' to resume with new records.",
+  )
+}
+
+/** The commit that the group has lost. Throws if a step has counted records from the start offset on. */
+function recallCommit(facts: ResumeFacts, start: Input & { readonly offset: number }): NewOffset | undefined {
+  const { partition, position, since } = facts
+  const { topic, topicId, offset, last } = start
+  const copy = facts.processed.get(topic)
+  const bounds =
+    copy && !isOfDeletedTopic(facts, copy) ? [{ ...copy, version: readCommitMetadata(copy).version ?? 0 }] : []
+  // After a worker of an earlier release, the local state is ahead of the copy.
+  const states = Object.values(position.topicIds)
+  if (position.topicIds[topic] === topicId)
+    bounds.push({ topic, partition, offset: position.offsets[topic] ?? 0, states, version: 0 })
+  for (const bound of bounds.filter((one) => offset < one.offset).toSorted((a, b) => b.offset - a.offset)) {
+    const counting = facts.lineage
+      .countingFrom(topic)
+      .filter((step) => hasReached(facts, bound.states, step) && (since[step.name] ?? 0) <= bound.version)
+    if (counting.length > 0)
+      refuse(
+        `The offsets of the group were reset or have expired. The task would resume at offset ${offset} of topic ${topic} partition ${partition}, but the state of ${formatList(counting.map(({ name }) => name))} contains the records before offset ${bound.offset}. They would be counted twice.`,
+        `Set the offset of the group to ${bound.offset} or more. To recompute a step from earlier records, rename it and add the old name to dropState.`,
+      )
+  }
+  if (bounds.some((bound) => offset < bound.offset)) checkRepartitions(facts, topic)
+  if (last === undefined || (offset >= last.offset && !isOfDeletedTopic(facts, last))) return last
+  // With the stored watermark, the replayed records would be late.
+  return { ...last, metadata: encodeMetadata([], readCommitMetadata(last)) }
+}
+
+/** Throws if the replayed records of a topic would be late behind a repartition topic. A new one has no watermark until this task has committed. */
+function checkRepartitions({ topology, lineage, committed }: ResumeFacts, topic: string): void {
+  const steps = topology.parts.flatMap((subTopology) => subTopology.steps)
+  const timed = new Set(
+    steps.filter((step) => (step.lateMs ?? step.keepMs ?? step.delayMs) !== undefined).map(({ name }) => name),
+  )
+  const timedFrom = (from: string): string[] =>
+    lineage
+      .countingFrom(from)
+      .map(({ name }) => name)
+      .filter((name) => timed.has(name))
+  const isUsed = (commit: NewOffset): boolean =>
+    wasSetManually(commit) || readWatermarks(commit).some(([, times]) => '' in times)
+  const replayed = timedFrom(topic)
+  const kept = topicsReadBy(lineage.downstream([topic]))
+    .filter((one) => one !== topic && timedFrom(one).some((name) => replayed.includes(name)))
+    .filter((one) => committed.some((commit) => commit.topic === one && isUsed(commit)))
+  if (kept.length === 0) return
+  const names = formatList(replayed.filter((name) => kept.some((one) => timedFrom(one).includes(name))))
+  refuse(
+    `The offsets of topic ${topic} were reset, but the replayed records would be late for ${names}, because of the watermark of ${formatList(kept)}.`,
+    `Rename each step that gives its name to ${formatList(kept)}. Also rename ${names} again, and add the old names of stateful steps to dropState. Or undo the reset.`,
+  )
+}
+
+/** Throws if a commit had the same steps with other changelogs. A worker recreates missing ones, so their state would be empty. */
+function checkChangelogs(facts: ResumeFacts, commit: NewOffset, steps: readonly NodeDescription[]): void {
+  const { changelogs: before, version = 0 } = readCommitMetadata(commit)
+  const present = changelogHashes(facts, commit.topic)
+  if (before === undefined || before[0] !== present?.[0]) return
+  const former = changelogHashes(facts, commit.topic, (topic) => formerId(facts, topic))
+  const isKept = (at: number): boolean => before[at] === present[at] || before[at] === former?.[at]
+  if (isKept(1) && (before[2] !== present[2] || isKept(3))) return
+  if (steps.every(({ name }) => (facts.since[name] ?? 0) <= version))
+    refuse(
+      `A changelog of ${steps.map(({ name }) => name).join(' or ')} was deleted, but the group still has offsets of topic ${commit.topic}. The state would lack the records before them.`,
+      `To get it back, stop the workers and see "millrace topic undelete". To continue without that state, rename the step and add the old name to dropState. Or delete ${START_OVER}`,
+    )
+}
+
+/** Throws if a recreated input has fewer partitions than the state. `checkTopics` rejects more of them. */
+function checkPartitionCount(facts: ResumeFacts, topic: string, inputs: readonly Input[]): void {
+  const tasks = Math.max(...inputs.map(({ partitionCount }) => partitionCount))
+  for (const step of facts.lineage.countingFrom(topic)) {
+    const before = facts.logs.get(firstChangelog(facts, step))?.partitionCount ?? tasks
+    if (before > tasks)
+      refuse(
+        `The topic ${topic} was recreated with fewer partitions, so keys are no longer in the partition that has their state in ${step.name}.`,
+        `Create it with ${before} partitions, or rename the step and add the old name to dropState.`,
+      )
+  }
+}
+
+function isMigrated(facts: ResumeFacts, { topicId, commit }: Input): boolean {
+  return (
+    commit !== undefined && (readCommitMetadata(commit).id ?? topicId) !== topicId && !isOfDeletedTopic(facts, commit)
+  )
+}
+
+/** Only its promotion shows that a mirror topic lacks no record. A failover leaves offsets and changelogs that end at different moments. */
+function checkMigration(facts: ResumeFacts, { topic, commit, isLost, last }: Input): void {
+  const mirror = ownTopics(facts).find((one) => facts.origins.get(one)?.isPromoted === false)
+  if (mirror !== undefined)
+    throw new MillraceError('REQUEST_REFUSED', `The task waits until the mirror topic ${mirror} is promoted.`, {
+      retriable: true,
+      fix: 'Stop the workers on the source cluster, and run: millrace migrate promote',
+    })
+  if (!isLost && last !== undefined && last.offset !== commit?.offset)
+    refuse(
+      `The offsets and the state of the application were copied from another cluster at different moments, as in a failover. The task would resume at offset ${commit?.offset} of topic ${topic} partition ${facts.partition}, but its state ends at offset ${last.offset}.`,
+      `Delete ${START_OVER}`,
+    )
+}
+
+function isOfDeletedTopic(facts: ResumeFacts, commit: NewOffset | undefined): boolean {
+  if (commit === undefined) return false
+  return ![undefined, facts.ids.get(commit.topic), formerId(facts, commit.topic)].includes(
+    readCommitMetadata(commit).id,
+  )
+}
+
+/** Whether the present changelog of a step is among those that a commit has reached. */
+function hasReached(facts: ResumeFacts, states: readonly string[] | undefined, step: NodeDescription): boolean {
+  const topic = firstChangelog(facts, step)
+  return states?.some((id) => id === facts.ids.get(topic) || id === formerId(facts, topic)) === true
+}
+
+function formerId({ origins, ids }: ResumeFacts, topic: string): string {
+  return origins.get(topic)?.topicId ?? ids.get(topic) ?? ''
+}
+
+function changelogIds(facts: ResumeFacts, steps: readonly NodeDescription[]): string[] {
+  return steps.map((step) => facts.ids.get(firstChangelog(facts, step)) ?? '')
+}
+
+function changelogHashes(
+  facts: ResumeFacts,
+  input: string,
+  findId = (topic: string): string => facts.ids.get(topic) ?? '',
+): ChangelogHashes | undefined {
+  const steps = facts.lineage.fedBy([input])
+  if (steps.length === 0) return undefined
+  const first = steps.map((step) => firstChangelog(facts, step))
+  const further = reachedChangelogs(facts, [input]).filter((topic) => !first.includes(topic))
+  const hashes = [shortHash(steps.map(({ name }) => name)), shortHash(first.map(findId))] as const
+  return further.length === 0 ? hashes : [...hashes, shortHash(further), shortHash(further.map(findId))]
+}
+
+function shortHash(texts: readonly string[]): string {
+  return hash('sha256', texts.toSorted().join(), 'base64url').slice(0, 8)
+}
+
+function refuse(message: string, fix: string): never {
+  throw new MillraceError('REQUEST_REFUSED', message, { fix })
+}

@@ -1,0 +1,290 @@
+import { EventEmitter, once } from 'node:events'
+import { join } from 'node:path'
+import { ErrorCode, isRetriable, undeleteCount } from '@millrace/base'
+import { type ConsumedRecord, KafkaError } from '@millrace/client'
+import { preparation } from '../../task/source.ts'
+import type { Store } from '../../task/store.ts'
+import { Task } from '../../task/task.ts'
+import { type Backlog, readMerged } from '../input/merged-partitions.ts'
+import { restoreCounts, predatesRestore } from '../resume/restore-counts.ts'
+import { isTooOld } from './restore.ts'
+import { SUFFIX_SEPARATOR, State } from './state.ts'
+import { tableSchemas } from '../versions/table-schemas.ts'
+import { CACHE_BYTES, type TaskDeps } from '../tasks/task-loop.ts'
+import { backoffMs } from '../tasks/task-runner.ts'
+import { resolveStateDir } from './task-state.ts'
+import { sleep } from '../world.ts'
+
+/** How often the tables are compared with their topics. Only a comparison shows that they are complete. */
+const COMPARE_MS = 600_000
+/** With this suffix, the stored offsets also have the end of each partition at the last comparison. */
+const COMPARED = ' compared'
+
+interface GlobalTablesDeps extends Omit<TaskDeps, 'global'> {
+  /** Resolves when no task processes records. They continue when the tables are `loaded`. */
+  readonly pauseTasks: () => Promise<unknown>
+}
+
+/** The global tables of a worker: it reads all partitions of their topics. Tasks and queries wait while a table is loaded or rebuilt. */
+export class GlobalTables {
+  private readonly counts = new Map<string, number>()
+  private readonly deps: GlobalTablesDeps
+  private readonly state: State
+  private readonly task: Task
+  private readonly prepare: ReturnType<typeof preparation>
+  private readonly events = new EventEmitter().setMaxListeners(0)
+  private isLoaded = true
+  private restarting = new AbortController()
+  private readonly closing = new AbortController()
+  private following: Promise<void> = Promise.resolve()
+
+  private constructor(deps: GlobalTablesDeps, state: State) {
+    const { topology, idleMs, settings } = deps
+    this.deps = deps
+    this.state = state
+    this.prepare = preparation(topology.globals.sources)
+    this.task = new Task({
+      application: topology.name,
+      subTopology: topology.globals,
+      partition: 0,
+      hasSortedKeys: topology.hasSortedKeys,
+      now: deps.world.wallMs(),
+      idleMs,
+      cacheBytes: CACHE_BYTES,
+      writers: {},
+      // A value that cannot be stored fails its record.
+      checksState: settings.onError !== 'fail',
+      host: {
+        read: (store, key) => state.get(store, key),
+        keys: () => [],
+        global: (name) => this.store(name),
+        send: ({ topic }) => {
+          throw new Error(`a global table writes to ${topic}`)
+        },
+        failed: (error) => {
+          if (settings.onError === 'fail') throw error
+          settings.log.warn({ error }, 'record skipped')
+        },
+      },
+    })
+  }
+
+  /** Resolves when the tables have caught up with their topics. `failed` is called if one cannot be read later. */
+  static async open(deps: GlobalTablesDeps, failed: (error: Error) => void): Promise<GlobalTables> {
+    const tables = new GlobalTables(deps, await openFree(deps))
+    const { sources } = deps.topology.globals
+    if (sources.length === 0) return tables
+    tables.isLoaded = false
+    await tables.catchUp().catch(async (error: unknown) => {
+      await tables.close()
+      throw error
+    })
+    tables.following = tables.follow().catch(failed)
+    return tables
+  }
+
+  store(name: string): Store<unknown, unknown> {
+    return this.task.store(name)
+  }
+
+  /** How many partitions of a topic are read. A recreated topic may have fewer than when the worker started. */
+  partitionCount(topic: string): number | undefined {
+    return this.counts.get(topic)
+  }
+
+  /** For queries; null while a table is incomplete. */
+  get loadedState(): State | null {
+    return this.isLoaded ? this.state : null
+  }
+
+  /** Resolves when the tables are complete, or when the signal is aborted. */
+  async loaded(signal: AbortSignal): Promise<void> {
+    while (!this.isLoaded && !signal.aborted) await once(this.events, 'loaded', { signal }).catch(() => undefined)
+  }
+
+  /** Compares the tables with their topics again, and loads what they lack. */
+  restart(): void {
+    this.isLoaded = this.deps.topology.globals.sources.length === 0
+    this.restarting.abort()
+  }
+
+  async close(): Promise<void> {
+    this.closing.abort()
+    this.restarting.abort()
+    await this.following
+    await this.state.close()
+  }
+
+  private async follow(): Promise<void> {
+    const { signal } = this.closing
+    for (let failures = 0; !signal.aborted;)
+      try {
+        const backlogs = await this.catchUp()
+        await this.tail(backlogs)
+        failures = 0
+      } catch (error) {
+        if (signal.aborted) return
+        // For example, a schema registry does not respond, or a topic is recreated. What was read since the last write is read again.
+        if (!isRetriable(error) && !isReplaced(error)) throw error
+        this.deps.settings.log.warn({ error }, 'cannot update the global tables')
+        await sleep(this.deps.world, backoffMs(failures++), signal)
+      }
+  }
+
+  /**
+   * Reads the topics to their ends, and resolves with their partitions. After partitions are added, a key can have
+   * values in two of them, so the records are applied in timestamp order.
+   */
+  private async catchUp(): Promise<readonly Backlog[]> {
+    const { signal } = (this.restarting = new AbortController())
+    const startedAt = this.deps.world.wallMs()
+    const backlogs = await this.positions(startedAt)
+    await this.apply(readMerged(this.deps, backlogs, signal), startedAt)
+    const offsets = { ...this.state.position.offsets }
+    for (const { assignment, end } of backlogs) {
+      const name = partitionName(assignment)
+      offsets[name + COMPARED] = end
+      // A partition can end with transaction markers, which the table does not lack.
+      if (end > (offsets[name] ?? end)) offsets[name] = end
+    }
+    if (!signal.aborted) await this.state.write([], { offsets, completeAt: startedAt })
+    if (!signal.aborted) this.isLoaded = true
+    this.events.emit('loaded')
+    return backlogs
+  }
+
+  /** Applies new records until the next comparison. */
+  private async tail(backlogs: readonly Backlog[]): Promise<void> {
+    const { world, client } = this.deps
+    const { offsets, completeAt } = this.state.position
+    const { signal } = this.restarting
+    if (signal.aborted) return
+    const assign = backlogs.map(({ assignment }) => {
+      const offset = offsets[partitionName(assignment)]
+      return offset === undefined ? assignment : { ...assignment, from: { offset } }
+    })
+    const timer = world.after(COMPARE_MS, () => this.restarting.abort())
+    try {
+      await this.apply(client.consumer({ assign, signal }).batches(), completeAt)
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  /** After a long outage or suspension, compaction may have removed tombstones before the next batch. */
+  private async apply(batches: AsyncIterable<readonly ConsumedRecord[]>, comparedAt: number): Promise<void> {
+    for await (const records of batches) {
+      if (isTooOld(comparedAt, this.deps.world.wallMs())) return this.restarting.abort()
+      await this.add(records)
+    }
+  }
+
+  /** Where to resume. A table is rebuilt if its topic was recreated or restored, or has removed tombstones that the state has not seen. */
+  private async positions(now: number): Promise<Backlog[]> {
+    const { state } = this
+    const { signal } = this.closing
+    const { topology, client } = this.deps
+    const topics = topology.globals.sources.map(({ topic }) => topic)
+    // All tables share `completeAt`, so one that this version does not read would look current after a rollback.
+    for (const topic of Object.keys(state.position.changelogs)) if (!topics.includes(topic)) await state.clear(topic)
+    const found: Backlog[] = []
+    for (const described of await client.admin.describeTopics(topics, { signal })) {
+      const { name: topic, topicId, partitions } = described
+      this.counts.set(topic, partitions.length)
+      const restores = restoreCounts([described])
+      const topicPartitions = partitions.map((_, partition) => ({ topic, partition }))
+      const earliest = await client.admin.partitionOffsets(topicPartitions, 'earliest', { signal })
+      const ends = await client.admin.partitionOffsets(topicPartitions, 'last-stable', { signal })
+      await this.rewindIfGrown(topicPartitions.map(partitionName))
+      const { offsets, changelogs, topicIds, completeAt } = state.position
+      const isUsable = topicPartitions.every((topicPartition, at) => {
+        const [offset, end] = [offsets[partitionName(topicPartition)], ends[at] ?? Infinity]
+        // A new partition is read from the beginning.
+        if (offset === undefined) return true
+        return offset >= (earliest[at] ?? 0) && offset <= end && (offset === end || !isTooOld(completeAt, now))
+      })
+      // A table is also rebuilt for another reader schema, and after an undelete, which reuses the offsets of lost
+      // records. Both are kept with the topic IDs.
+      const ids = {
+        [topic]: topicId,
+        [`${topic}/schema`]: tableSchemas(topology.globals)[topic] ?? '',
+        [`${topic}/undeletes`]: String(undeleteCount(described) || ''),
+      }
+      const isSame =
+        Object.entries(ids).every(([name, id]) => (topicIds[name] ?? '') === id) &&
+        !predatesRestore(state.position, restores)
+      if (!isUsable || !isSame || changelogs[topic] === undefined) {
+        this.isLoaded = false
+        await this.deps.pauseTasks()
+        await state.clear(topic)
+        this.task.forget()
+        // The topic may have had more partitions, whose offsets must go, too.
+        const others = Object.entries(offsets).filter(([name]) => !name.startsWith(`${topic}/`))
+        state.position = { ...state.position, offsets: Object.fromEntries(others) }
+      }
+      // It has no changelog, so a changelog position marks that the table was cleared completely.
+      await state.write([], { changelogs: { [topic]: 0 }, topicIds: ids, restores })
+      for (const [at, topicPartition] of topicPartitions.entries()) {
+        const offset = state.position.offsets[partitionName(topicPartition)] ?? earliest[at] ?? 0
+        found.push({ assignment: { ...topicPartition, from: { offset } }, end: ends[at] ?? 0 })
+      }
+    }
+    return found
+  }
+
+  /**
+   * Added partitions also move keys between the old ones, and `tail` may have applied the two values of such a key in
+   * the wrong order. So the records since the last comparison are read again.
+   */
+  private async rewindIfGrown(partitions: readonly string[]): Promise<void> {
+    const { offsets } = this.state.position
+    const compared = partitions.flatMap((name) => {
+      const offset = offsets[name + COMPARED]
+      return offset === undefined ? [] : [[name, offset] as const]
+    })
+    if (compared.length === partitions.length) return
+    this.isLoaded = false
+    await this.deps.pauseTasks()
+    if (compared.length > 0) await this.state.write([], { offsets: Object.fromEntries(compared) })
+  }
+
+  /** The records belong to one topic. */
+  private async add(records: readonly ConsumedRecord[]): Promise<void> {
+    const lastRecords = new Map<number, ConsumedRecord>()
+    for (const record of records) {
+      if (this.prepare !== null) await this.prepare(record)
+      this.task.process(record)
+      lastRecords.set(record.partition, record)
+    }
+    await this.state.write(this.task.commit().changes, {
+      offsets: Object.fromEntries(Array.from(lastRecords.values(), (last) => [partitionName(last), last.offset + 1])),
+    })
+    this.task.written()
+  }
+}
+
+const REPLACED: ReadonlySet<number> = new Set([
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.UNKNOWN_TOPIC_ID,
+  ErrorCode.OFFSET_OUT_OF_RANGE,
+])
+
+/** The tables keep their values until the topic exists again. */
+function isReplaced(error: unknown): boolean {
+  return [error, (error as Error).cause].some((one) => one instanceof KafkaError && REPLACED.has(one.code))
+}
+
+function partitionName({ topic, partition }: { readonly topic: string; readonly partition: number }): string {
+  return `${topic}/${partition}`
+}
+
+/** Each worker needs its own copy. Workers on one machine take the first unused directory. */
+async function openFree({ world, settings, topology }: GlobalTablesDeps): Promise<State> {
+  const directory = resolveStateDir(settings, topology.name)
+  for (let number = 0; ; number++)
+    try {
+      return await State.open({ world, log: settings.log }, join(directory, `global${SUFFIX_SEPARATOR}${number}`))
+    } catch (error) {
+      if ((error as { readonly code?: string }).code !== 'DIRECTORY_LOCKED') throw error
+    }
+}

@@ -1,0 +1,93 @@
+import type { Client, ConsumedRecord } from '@millrace/client'
+import { isEnvironmentError } from '../../errors.ts'
+import type { SourceNode } from '../../graph/node.ts'
+import { type SubTopology, tableSource } from '../../graph/topology.ts'
+import { latin1 } from '../../task/keys.ts'
+import type { StoreSpec } from '../../task/store.ts'
+import type { Progress } from '../resume/progress.ts'
+import { isTooOld } from './restore.ts'
+import type { State } from './state.ts'
+import type { World } from '../world.ts'
+
+export interface LostTombstonesDeps {
+  readonly world: World
+  readonly client: Client
+  readonly subTopology: SubTopology
+  readonly partition: number
+  readonly state: State
+  readonly progress: Progress
+}
+
+const PAGE_SIZE = 5_000
+
+/** The topics with which tables must be compared: see `Progress`. */
+export async function uncheckedTopics(deps: Omit<LostTombstonesDeps, 'partition'>): Promise<string[]> {
+  const { subTopology, state, progress } = deps
+  const { committed, committedAt, unchecked } = progress
+  const found: string[] = []
+  for (const topic of new Set(subTopology.stores.flatMap((store) => store.topic ?? []))) {
+    // The offsets of a group expire after days.
+    const isExpired = (committed === 'none' || committed === 'others') && state.position.offsets[topic] !== undefined
+    const wasAway = isExpired || (committedAt !== null && isTooOld(committedAt, deps.world.wallMs()))
+    if (unchecked.includes(topic) || (wasAway && (await isCompacted(deps, topic)))) found.push(topic)
+  }
+  return found
+}
+
+/**
+ * Finds keys that tables must delete although their topics have no tombstone: compaction removes a tombstone after a day, during which the task may not have
+ * run, and a recreated topic has lost everything. Returns the missing tombstones.
+ */
+export async function* lostTombstones(deps: LostTombstonesDeps): AsyncGenerator<ConsumedRecord> {
+  const { subTopology, progress } = deps
+  for (const store of subTopology.stores) {
+    const start = progress.offsets.find(({ topic }) => topic === store.topic)
+    if (start !== undefined && progress.unchecked.includes(start.topic)) yield* findTombstones(deps, store, start)
+  }
+}
+
+/** A topic with ordinary retention also loses values that were never deleted. */
+async function isCompacted({ client }: Pick<LostTombstonesDeps, 'client'>, topic: string): Promise<boolean> {
+  const configs = await client.admin.topicConfigs(topic)
+  return configs.find(({ name }) => name === 'cleanup.policy')?.value === 'compact'
+}
+
+async function* findTombstones(
+  { client, subTopology, partition, state }: LostTombstonesDeps,
+  { name, keys }: StoreSpec,
+  { topic, offset }: { readonly topic: string; readonly offset: number },
+): AsyncGenerator<ConsumedRecord> {
+  const source = tableSource(subTopology, name)
+  if (source === undefined) return
+  const context = { topic, part: 'key' } as const
+  const present = new Set<string>()
+  for await (const { key, headers } of client.consumer({ assign: [{ topic, partition }], until: 'end' })) {
+    const found = key === null ? undefined : await decodeKey(source, key, headers)
+    if (found !== undefined) present.add(latin1(keys.encode(found, context)))
+  }
+  for await (const entries of state.pages(name, { limit: PAGE_SIZE }))
+    for (const { key: stored, timestamp } of entries) {
+      if (present.has(latin1(stored))) continue
+      const lost: unknown = keys.decode(stored, context)
+      await source.key.prepareEncode?.(lost, context)
+      const key = source.key.encode(lost, context)
+      await source.key.prepareDecode?.(key, context)
+      yield { topic, partition, offset, key, value: null, timestamp, headers: [] }
+    }
+}
+
+/** The key of a record in the topic, which the state may encode differently. Undefined if it cannot be decoded: then no table has it. */
+async function decodeKey(
+  { topic, key: format }: SourceNode,
+  bytes: Uint8Array,
+  headers: ConsumedRecord['headers'],
+): Promise<unknown> {
+  const context = { topic, part: 'key', headers } as const
+  try {
+    await format.prepareDecode?.(bytes, context)
+    return format.decode(bytes, context)
+  } catch (error) {
+    if (isEnvironmentError(error)) throw error
+    return undefined
+  }
+}

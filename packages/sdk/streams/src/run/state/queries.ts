@@ -1,0 +1,208 @@
+import { partitionOfKey } from '@millrace/client'
+import { durationLiteral, MillraceError } from '@millrace/base'
+import type { SourceNode } from '../../graph/node.ts'
+import { inputsOf, type SubTopology, storesOf, queryableStores, type Topology, taskId } from '../../graph/topology.ts'
+import type { StoreSpec } from '../../task/store.ts'
+import type { Members } from '../assignment/members.ts'
+import type { State, StateEntry } from './state.ts'
+import type { TaskRunner } from '../tasks/task-runner.ts'
+import { type PartitionCounts, taskIds } from '../topics.ts'
+import { type ReadPage, WorkerStore } from './worker-store.ts'
+import { type KeyRange, sleep, type World } from '../world.ts'
+
+export interface QueriesDeps {
+  readonly world: World
+  readonly topology: Topology
+  readonly counts: PartitionCounts
+  readonly members: Members
+  /** The tasks of this worker, by name. */
+  readonly runners: ReadonlyMap<string, TaskRunner>
+  /** The state of the global tables; null until they are loaded. */
+  readonly globals: () => State | null
+  /** The address of this worker, if it has one. */
+  readonly address: string
+  /** How long a query waits for a task. */
+  readonly timeoutMs: number
+}
+
+/** The error for a task that the worker at `address` owns. */
+type NotOwnerError = (store: string, address: string) => MillraceError
+
+interface ReadContext {
+  readonly store: string
+  readonly task: string | null
+  readonly elsewhere: NotOwnerError
+}
+
+const TICK_MS = 20
+
+/**
+ * Finds the state for an interactive query, on this worker or another one. A query waits for a task that is starting here, or that is unassigned. It
+ * never reads state that is still being restored. A null task stands for the global tables.
+ */
+export class Queries {
+  private readonly deps: QueriesDeps
+  /** Shared by all queries that wait. */
+  private tick: Promise<void> | null = null
+  /** Once the worker has stopped: the error that stopped it, if any. */
+  private end: { readonly cause: Error | undefined } | null = null
+
+  constructor(deps: QueriesDeps) {
+    this.deps = deps
+  }
+
+  store<K, V>(name: string): WorkerStore<K, V> {
+    const { spec, subTopology } = this.findStore(name)
+    const reader = (task: string | null, elsewhere: NotOwnerError): ReadPage =>
+      this.read.bind(this, { store: name, task, elsewhere })
+    return new WorkerStore<K, V>(spec, {
+      all: async () => {
+        const tasks = subTopology === null ? [null] : await this.ownTasks(name, taskIds(subTopology, this.deps.counts))
+        return tasks.map((task) => reader(task, movedAway))
+      },
+      of: async (key) => reader(await this.findTask(name, key), keyElsewhere),
+    })
+  }
+
+  async locate(store: string, key: unknown): Promise<string | null> {
+    const { members, address } = this.deps
+    if (address === '')
+      throw new MillraceError('CONFIG_INVALID', 'The workers have no address configured.', {
+        fix: "Pass each worker its own URL, as in app.run({ address: 'http://10.0.0.5:8080' }).",
+      })
+    const task = await this.findTask(store, key)
+    if (task === null) return address
+    for await (const _ of this.attempts()) if (members.addressOf(task) !== null) break
+    return members.addressOf(task)
+  }
+
+  /** The worker is stopping, so no further task will start. */
+  close(cause?: Error): void {
+    this.end ??= { cause }
+  }
+
+  /** The sub-topology is null for a global table. Throws if there is no such store, or if it is not queryable. */
+  private findStore(name: string): { readonly spec: StoreSpec; readonly subTopology: SubTopology | null } {
+    const { topology } = this.deps
+    const known = queryableStores(topology)
+    const spec = topology.nodes.flatMap(storesOf).find((store) => store.name === name)
+    if (spec !== undefined && known.includes(name))
+      return { spec, subTopology: topology.parts.find(({ stores }) => stores.includes(spec)) ?? null }
+    throw new MillraceError('CONFIG_INVALID', `The application has no store ${name}.`, {
+      fix: known.length === 0 ? 'It has none.' : `It has ${known.join(', ')}.`,
+    })
+  }
+
+  /** The task that owns a key. */
+  private async findTask(store: string, wanted: unknown): Promise<string | null> {
+    const { subTopology } = this.findStore(store)
+    if (subTopology === null) return null
+    const { topic, key } = findSource(subTopology, store)
+    const sink = this.deps.topology.nodes.find((node) => node.kind === 'sink' && node.topic === topic)
+    const format = (sink?.kind === 'sink' ? sink.partitionKey : undefined) ?? key
+    const context = { topic, part: 'key' } as const
+    await format.prepareEncode?.(wanted, context)
+    return taskId(subTopology, partitionOfKey(format.encode(wanted, context), this.deps.counts.get(topic) ?? 1))
+  }
+
+  /** The subset of these tasks that this worker owns, once all of them are running. */
+  private async ownTasks(store: string, tasks: readonly string[]): Promise<readonly string[]> {
+    const { members } = this.deps
+    // A worker that was closed has handed its tasks over.
+    if (this.end !== null && this.end.cause === undefined) return []
+    let starting: string | null = null
+    for await (const _ of this.attempts()) {
+      // While it is out of its group, the worker may get any of them back.
+      const own = tasks.filter((task) => !members.isJoined || members.isOwn(task))
+      starting = own.find((task) => this.stateOf(task) === null) ?? null
+      if (starting === null) return own
+    }
+    throw this.unavailable(store, starting)
+  }
+
+  /** Each page looks up the state again, because a restarted task has a new instance. */
+  private async read({ store, task, elsewhere }: ReadContext, range: KeyRange): Promise<readonly StateEntry[]> {
+    const { members } = this.deps
+    for await (const _ of this.attempts()) {
+      const state = this.stateOf(task)
+      try {
+        if (state !== null) return await state.entries(store, range)
+      } catch (error) {
+        if (state?.isOpen === true) throw error
+      }
+      const address = task === null || members.isOwn(task) ? null : members.addressOf(task)
+      if (address !== null) throw elsewhere(store, address === '' ? 'another worker' : address)
+    }
+    throw this.unavailable(store, task)
+  }
+
+  /** Yields at once, and then after each tick, until the timeout or until the worker stops. A delayed tick counts once, so a stall does not use up the timeout. */
+  private async *attempts(): AsyncGenerator<void, void> {
+    for (let waitedMs = 0; this.end === null; waitedMs += TICK_MS) {
+      yield
+      if (waitedMs >= this.deps.timeoutMs) return
+      await (this.tick ??= sleep(this.deps.world, TICK_MS).then(() => void (this.tick = null)))
+    }
+  }
+
+  private stateOf(task: string | null): State | null {
+    const { globals, runners } = this.deps
+    return task === null ? globals() : (runners.get(task)?.running?.state ?? null)
+  }
+
+  private unavailable(store: string, task: string | null): MillraceError {
+    if (this.end !== null) {
+      const { cause } = this.end
+      const why = cause === undefined ? 'was closed.' : `has stopped: ${cause.message}`
+      return new MillraceError('REQUEST_REFUSED', `The store ${store} cannot be read, because the worker ${why}`, {
+        cause,
+        retriable: true,
+        fix: 'Query another worker.',
+      })
+    }
+    const waited = `The query has waited for ${durationLiteral(this.deps.timeoutMs)}`
+    const message = `The task ${task ?? 'of the global tables'} with keys of ${store} is starting. ${waited}; ${this.describeDelay(task)}`
+    return new MillraceError('REQUEST_REFUSED', message, {
+      retriable: true,
+      fix: 'Retry later, or increase queryTimeout in app.run.',
+    })
+  }
+
+  private describeDelay(task: string | null): string {
+    const { runners, members } = this.deps
+    if (!members.isJoined) return 'this worker has lost contact with its group.'
+    const status = task === null ? undefined : runners.get(task)?.status
+    if (status === undefined) return 'the workers are still rebalancing.'
+    if (status.state === 'restoring') return `the task has ${status.recordsToRestore} records left to restore.`
+    return status.error === null ? 'the task is not running yet.' : `its last attempt failed: ${status.error.message}`
+  }
+}
+
+function keyElsewhere(store: string, address: string): MillraceError {
+  return new MillraceError('REQUEST_REFUSED', `The key is in a partition of ${store} that ${address} owns.`, {
+    fix: 'Find the owner with `worker.locate`, and query that worker.',
+  })
+}
+
+function movedAway(store: string, address: string): MillraceError {
+  return new MillraceError(
+    'REQUEST_REFUSED',
+    `A partition of ${store} moved to ${address} while its entries were being read.`,
+    {
+      retriable: true,
+      fix: 'Read the entries again.',
+    },
+  )
+}
+
+/** The source whose partitions the keys of a store follow. */
+function findSource({ nodes }: SubTopology, store: string): SourceNode {
+  let node = nodes.find((one) => storesOf(one).some(({ name }) => name === store))
+  while (node !== undefined && node.kind !== 'source') {
+    // The first input of a foreign-key join has the responses, which are sent to the partitions of the second.
+    const input = inputsOf(node)[node.kind === 'step' && node.settings['by'] === 'foreign key' ? 1 : 0]
+    node = nodes.find(({ name }) => name === input?.node)
+  }
+  if (node === undefined) throw new Error(`nothing feeds the store ${store}`)
+  return node
+}

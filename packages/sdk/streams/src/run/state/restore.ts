@@ -1,0 +1,196 @@
+import { MillraceError } from '@millrace/base'
+import type { Client, ConsumedRecord, Consumer } from '@millrace/client'
+import { isEnvironmentError } from '../../errors.ts'
+import { DELETE_RETENTION_MS } from '../../graph/describe.ts'
+import { changelogTopic, type SubTopology, tableSource } from '../../graph/topology.ts'
+import { prepareRecord, readRow } from '../../task/source.ts'
+import type { StoreChange, StoreSpec } from '../../task/store.ts'
+import { ownTime } from '../../task/topic-limits.ts'
+import { type StoreStartOffsets, FROM_SOURCE_TOPIC } from '../resume/changelog-start-offsets.ts'
+import { leaderless, type Logs, readLogs, type TaskScope } from '../input/logs.ts'
+import type { State, StatePosition } from './state.ts'
+import type { World } from '../world.ts'
+
+/** State that misses a tombstone before compaction removes it would keep the entry for ever. */
+const TOMBSTONES_KEPT_MS = DELETE_RETENTION_MS - 3_600_000
+
+/** Whether compaction may have removed tombstones that the state has not seen. */
+export function isTooOld(completeAt: number, now: number): boolean {
+  return now - completeAt > TOMBSTONES_KEPT_MS
+}
+
+/** Throws unless the consumer of one partition has reached `end`. Its iteration also ends without an error when its client is closed. */
+export function checkReached({ position }: Consumer, topic: string, end: number): void {
+  if ((position[0]?.offset ?? 0) >= end) return
+  throw new MillraceError('REQUEST_REFUSED', `Reading ${topic} stopped before offset ${end}.`, {
+    retriable: true,
+    fix: 'Close the worker before its client. The next attempt reads the remaining records.',
+  })
+}
+
+export interface RestoreContext extends TaskScope {
+  readonly world: World
+  readonly client: Client
+  readonly logs: Logs
+  readonly state: State
+  /** By topic: the offsets up to which the task has processed tables without a changelog. */
+  readonly offsets: ReadonlyMap<string, number>
+  readonly storeStarts: StoreStartOffsets
+  /** Whether the changelogs are written in transactions, each of which ends with a marker. */
+  readonly isTransactional: boolean
+  readonly signal: AbortSignal
+  /** Called with the number of records that are left to read. */
+  readonly progress: (left: number) => void
+}
+
+/** The changelog of a store, as it is now. */
+interface Changelog {
+  /** Where the changes start, as in `StoreStartOffsets`. */
+  readonly start: number
+  readonly store: StoreSpec
+  readonly topic: string
+  readonly topicId: string
+  readonly earliest: number
+  /** The last stable offset, or for a table the offset at which the task resumes. */
+  readonly end: number
+}
+
+interface Missing extends Changelog {
+  readonly from: number
+}
+
+/** Restores the state of a task to its last commit, by replaying the changelog records that it lacks. */
+export async function restore(context: RestoreContext): Promise<void> {
+  const { subTopology, state, progress } = context
+  // The stores of other versions would keep their disk space, and make every new standby seem to lag by their changes.
+  for (const store of Object.keys(state.position.changelogs))
+    if (subTopology.stores.every(({ name }) => name !== store)) await state.clear(store)
+  if (subTopology.stores.length === 0) return
+  const startedAt = context.world.wallMs()
+  const missing = await prepare(context, startedAt)
+  let left = missing.reduce((sum, { from, end }) => sum + Math.max(0, end - from), 0)
+  progress(left)
+  for (const changelog of missing)
+    if (changelog.from < changelog.end) await read(context, changelog, (count) => progress((left -= count)))
+  await state.write([], {
+    changelogs: Object.fromEntries(missing.map(({ store, end }) => [store.name, end])),
+    completeAt: startedAt,
+  })
+}
+
+/** Whether the state is caught up with the changelogs. */
+export async function isComplete(context: Omit<RestoreContext, 'signal' | 'progress'>): Promise<boolean> {
+  const { position } = context.state
+  const logs = await readLogs(context.client, context)
+  return describeChangelogs({ ...context, logs }).every((changelog) => restoreLag(context, changelog, position) === 0)
+}
+
+/** Clears the stores whose state is inconsistent with what the changelogs still have. */
+async function prepare(context: RestoreContext, now: number): Promise<Missing[]> {
+  const { state } = context
+  const { position } = state
+  const mayMissTombstones = isTooOld(position.completeAt, now)
+  const missing: Missing[] = []
+  let hasCleared = false
+  for (const changelog of describeChangelogs(context)) {
+    const lag = restoreLag(context, changelog, position)
+    const isUsable = lag !== null && (lag === 0 || !mayMissTombstones)
+    if (!isUsable) await state.clear(changelog.store.name)
+    hasCleared ||= !isUsable
+    const from = isUsable ? position.changelogs[changelog.store.name] : undefined
+    missing.push({ ...changelog, from: from ?? changelog.earliest })
+  }
+  await state.write([], {
+    topicIds: Object.fromEntries(missing.map(({ topic, topicId }) => [topic, topicId])),
+    begins: context.storeStarts,
+    ...(hasCleared ? { offsets: null } : {}),
+    // What remains of the old state is complete, and the rest is replayed from the beginning.
+    ...(mayMissTombstones ? { completeAt: now } : {}),
+  })
+  return missing
+}
+
+/** How many changes a store lacks at most; null if it must be read from the beginning. */
+function restoreLag(
+  { isTransactional }: Pick<RestoreContext, 'isTransactional'>,
+  { store, topic, topicId, start, earliest, end }: Changelog,
+  { changelogs, topicIds, begins: storeStarts = {} }: StatePosition,
+): number | null {
+  const from = changelogs[store.name]
+  // The state belongs to something else that had the same name.
+  if ((storeStarts[store.name] ?? (store.seed === undefined ? 0 : FROM_SOURCE_TOPIC)) !== start) return null
+  if (from === undefined || from < earliest || from > end || (topicIds[topic] ?? topicId) !== topicId) return null
+  const isMarker = isTransactional && start !== FROM_SOURCE_TOPIC && end - from === 1
+  return isMarker ? 0 : end - from
+}
+
+function describeChangelogs(context: Omit<RestoreContext, 'signal' | 'progress'>): Changelog[] {
+  const { topology, subTopology, partition, logs, offsets, storeStarts } = context
+  return subTopology.stores.map((store) => {
+    const start = storeStarts[store.name] ?? 0
+    const topic =
+      start === FROM_SOURCE_TOPIC && store.topic !== undefined ? store.topic : changelogTopic(topology.name, store)
+    const log = logs.get(topic)
+    if (log === undefined) throw leaderless(topic, partition)
+    const { topicId, earliest, stable } = log
+    const end = start === FROM_SOURCE_TOPIC ? Math.min(stable, offsets.get(topic) ?? earliest) : Math.max(stable, start)
+    return { store, topic, topicId, start, earliest: Math.max(earliest, start), end }
+  })
+}
+
+async function read(
+  context: RestoreContext,
+  { store, topic, start, from, end }: Missing,
+  done: (count: number) => void,
+): Promise<void> {
+  const { client, partition, state, signal } = context
+  const change = start === FROM_SOURCE_TOPIC ? tableChange(context.subTopology, store) : toChange(store)
+  const consumer = client.consumer({ assign: [{ topic, partition, from: { offset: from } }], until: 'end', signal })
+  let next = from
+  for await (const records of consumer.batches()) {
+    const changes: StoreChange[] = []
+    for (const record of records) if (record.offset < end) changes.push(...(await change(record)))
+    const after = Math.min(end, (records.at(-1)?.offset ?? next) + 1)
+    const isAhead = changes.length > 0
+    await state.write(changes, { changelogs: { [store.name]: after }, ...(isAhead ? { offsets: null } : {}) })
+    done(after - next)
+    next = after
+    if (next >= end) break
+  }
+  signal.throwIfAborted()
+  if (next < end) checkReached(consumer, topic, end)
+  done(end - next)
+}
+
+type ReadChange = (record: ConsumedRecord) => readonly StoreChange[] | Promise<readonly StoreChange[]>
+
+function toChange({ name: store }: StoreSpec): ReadChange {
+  return (record) => {
+    const { key, value } = record
+    return key === null ? [] : [{ store, key, value, timestamp: ownTime(record).timestamp }]
+  }
+}
+
+/** The records of a table's source topic. Those that the task has skipped are skipped again. */
+function tableChange(
+  subTopology: SubTopology,
+  { name: store, topic = '', keys, value: format }: StoreSpec,
+): ReadChange {
+  const source = tableSource(subTopology, store)
+  if (source === undefined) throw new Error(`no source reads the table ${topic}`)
+  return async (record) => {
+    if (record.key === null) return []
+    try {
+      await prepareRecord(source, record)
+      const row = readRow(source, record, 0)
+      if (row === null) return []
+      const key = keys.encode(row.key, { topic, part: 'key' })
+      const value = row.value === null ? null : format.encode(row.value, { topic, part: 'value' })
+      return [{ store, key, value, timestamp: row.timestamp }]
+    } catch (error) {
+      // The record is readable once the registry of its schema responds.
+      if (isEnvironmentError(error)) throw error
+      return []
+    }
+  }
+}

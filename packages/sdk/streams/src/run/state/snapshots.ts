@@ -1,0 +1,256 @@
+import { createHash } from 'node:crypto'
+import { basename, join } from 'node:path'
+import type { Logger } from '@millrace/base'
+import type { SnapshotStorage } from './snapshot-storage.ts'
+import { SUFFIX_SEPARATOR, type State, type StatePosition } from './state.ts'
+import { restoreLogger } from '../worker-log.ts'
+import type { World } from '../world.ts'
+
+/** A file of a snapshot. Its content is an object named after its SHA-256, so that an SSTable is uploaded once for all snapshots. */
+interface SnapshotFile {
+  readonly name: string
+  readonly size: number
+  readonly hash: string
+}
+
+/** What a snapshot consists of. It is written last, so it names only objects that exist. */
+interface Manifest {
+  readonly format: 1
+  readonly createdAt: number
+  readonly position: StatePosition
+  readonly files: readonly SnapshotFile[]
+}
+
+export interface SnapshotsOptions {
+  readonly world: World
+  readonly storage: SnapshotStorage
+  /** The directory of the task in the storage. */
+  readonly directory: string
+  readonly everyMs: number
+  readonly log: Logger
+  /** Aborts uploads and downloads. */
+  readonly signal: AbortSignal
+}
+
+/** The previous snapshot is a fallback in case objects of the newest one are missing. */
+const KEPT = 2
+const CONCURRENCY = 8
+/** The backoff after a failure. */
+const RETRY_MS = 60_000
+const ENDING_MS = 500
+
+/** The snapshots of one task. */
+export class Snapshots {
+  private readonly world: World
+  private readonly options: SnapshotsOptions
+  private dueAt = Infinity
+  /** Resolves when no upload is in progress. */
+  uploaded: Promise<void> = Promise.resolve()
+  private readonly closing = new AbortController()
+  private readonly signal: AbortSignal
+  /** The SSTables of earlier snapshots, by name: LevelDB never reuses a name within a database. */
+  private readonly tables = new Map<string, SnapshotFile>()
+
+  constructor(options: SnapshotsOptions) {
+    this.world = options.world
+    this.options = options
+    this.signal = AbortSignal.any([options.signal, this.closing.signal])
+  }
+
+  get isDue(): boolean {
+    return this.world.wallMs() >= this.dueAt
+  }
+
+  /** Determines when the next snapshot is due: other workers may have taken some. */
+  async begin(): Promise<void> {
+    try {
+      const [last] = await this.manifests()
+      // The clock of the worker that took it may have been wrong.
+      this.dueAt = last === undefined ? 0 : Math.min(manifestTime(last), this.world.wallMs()) + this.options.everyMs
+    } catch (error) {
+      this.dueAt = this.world.wallMs() + RETRY_MS
+      this.warn(error, 'cannot list the snapshots')
+    }
+  }
+
+  /**
+   * Copies the state, which takes milliseconds, and uploads the copy in the background. Nothing may use the state until the promise resolves. `isComplete`
+   * checks with the cluster, so that a zombie worker takes no snapshot.
+   */
+  async take(state: State, isComplete: () => Promise<boolean>): Promise<void> {
+    const { log, directory: task, everyMs } = this.options
+    const copy = `${state.path}${SUFFIX_SEPARATOR}snapshot-${this.world.uuid()}`
+    const failed = (error: unknown): void => {
+      this.dueAt = this.world.wallMs() + Math.min(everyMs, RETRY_MS)
+      if (!this.signal.aborted) this.warn(error, 'cannot take a snapshot')
+    }
+    this.dueAt = Infinity
+    const completeAt = this.world.wallMs()
+    try {
+      if (!(await isComplete())) throw new Error('the changelogs have changes that this worker has not applied')
+      await state.write([], { completeAt })
+      const since = this.world.now()
+      await state.checkpoint(copy)
+      log.debug({ task, pauseMs: Math.round(this.world.now() - since) }, 'state copied for a snapshot')
+    } catch (error) {
+      await deleteCopy(this.world, copy)
+      if (!state.isOpen) throw error
+      return failed(error)
+    }
+    this.uploaded = this.upload(copy, state.position)
+      .then(() => void (this.dueAt = this.world.wallMs() + everyMs), failed)
+      .then(() => deleteCopy(this.world, copy))
+  }
+
+  /** Aborts an upload without waiting long: another worker may need the task. The next snapshot reuses what was uploaded. */
+  async close(): Promise<void> {
+    this.closing.abort()
+    const { promise: timeout, resolve } = Promise.withResolvers<void>()
+    const timer = this.world.after(ENDING_MS, resolve)
+    await Promise.race([this.uploaded, timeout])
+    timer.cancel()
+  }
+
+  /**
+   * Creates a state directory from the newest complete snapshot, if `isUsable` confirms that the rest is in the changelogs. Otherwise it does nothing: the
+   * changelogs have everything.
+   */
+  async restore(path: string, isUsable: (position: StatePosition) => boolean): Promise<void> {
+    const names = await this.manifests().catch((error: unknown) => {
+      this.warn(error, 'cannot list the snapshots, replaying the whole changelog')
+      return []
+    })
+    for (const name of names)
+      try {
+        const manifest = await this.manifest(name)
+        if (manifest === null || !isUsable(manifest.position)) continue
+        await this.download(path, manifest)
+        return
+      } catch (error) {
+        this.signal.throwIfAborted()
+        this.warn(error, `the snapshot ${name} cannot be used`)
+      }
+  }
+
+  private async upload(copy: string, position: StatePosition): Promise<void> {
+    const { storage, directory, log } = this.options
+    const stored = new Set(await storage.list(`${directory}/files`))
+    const files: SnapshotFile[] = []
+    let uploadedBytes = 0
+    await this.each(await this.world.disk.list(copy), async (name) => {
+      const known = this.tables.get(name)
+      const isStored = known !== undefined && stored.has(`${directory}/files/${known.hash}`)
+      const file = isStored ? known : await this.uploadFile(join(copy, name), stored)
+      files.push(file)
+      if (file !== known && !stored.has(`${directory}/files/${file.hash}`)) uploadedBytes += file.size
+    })
+    const createdAt = this.world.wallMs()
+    const manifest: Manifest = { format: 1, createdAt, position, files }
+    // The name of the newest one sorts last, even if the clock was ahead when the previous one was taken.
+    const [last] = await this.manifests()
+    const order = Math.max(createdAt, last === undefined ? 0 : manifestTime(last) + 1)
+    const name = `${directory}/manifests/${String(order).padStart(15, '0')}-${this.world.uuid()}.json`
+    await storage.put(name, Buffer.from(JSON.stringify(manifest)))
+    log.info({ task: directory, uploadedBytes, files: files.length }, 'snapshot made')
+    await this.deleteOld(stored)
+  }
+
+  private async uploadFile(path: string, stored: ReadonlySet<string>): Promise<SnapshotFile> {
+    const { storage, directory } = this.options
+    const content = await this.world.disk.readFile(path)
+    const file = { name: basename(path), size: content.length, hash: sha256(content) }
+    const object = `${directory}/files/${file.hash}`
+    if (!stored.has(object)) await storage.put(object, content)
+    if (file.name.endsWith('.ldb')) this.tables.set(file.name, file)
+    return file
+  }
+
+  /** Deletes older snapshots, and the objects that predate this one and that no snapshot references any more. */
+  private async deleteOld(stored: ReadonlySet<string>): Promise<void> {
+    const { storage, directory } = this.options
+    const names = await this.manifests()
+    const kept = await Promise.all(names.slice(0, KEPT).map((name) => this.manifest(name)))
+    if (kept.includes(null)) return
+    const used = new Set(kept.flatMap((one) => (one?.files ?? []).map(({ hash }) => `${directory}/files/${hash}`)))
+    this.signal.throwIfAborted()
+    await storage.delete(names.slice(KEPT))
+    await storage.delete([...stored].filter((name) => !used.has(name)))
+  }
+
+  /** Downloads into a sibling directory, reusing the files of an earlier attempt. */
+  private async download(path: string, { files, createdAt }: Manifest): Promise<void> {
+    const { log, directory: task } = this.options
+    const part = `${path}${SUFFIX_SEPARATOR}download`
+    const { disk } = this.world
+    await disk.mkdir(part)
+    const wanted = new Set(files.map(({ name }) => name))
+    for (const name of await disk.list(part)) if (!wanted.has(name)) await disk.remove(join(part, name))
+    log.info({ task, snapshot: new Date(createdAt).toISOString() }, 'downloading state from a snapshot')
+    const logProgress = restoreLogger(this.options, task, 'bytes')
+    let left = files.reduce((sum, { size }) => sum + size, 0)
+    logProgress(left)
+    await this.each(files, async (file) => {
+      await this.downloadFile(join(part, file.name), file)
+      logProgress((left -= file.size))
+    })
+    await disk.remove(path)
+    await disk.rename(part, path)
+  }
+
+  private async downloadFile(path: string, { hash }: SnapshotFile): Promise<void> {
+    const present = await this.world.disk.readFile(path).catch(() => null)
+    if (present !== null && sha256(present) === hash) return
+    const content = await this.options.storage.get(`${this.options.directory}/files/${hash}`)
+    if (content === null) throw new Error(`the object ${hash} is missing`)
+    if (sha256(content) !== hash) throw new Error(`the object ${hash} is damaged`)
+    // The database trusts its SSTables, so they must also be complete after a power failure.
+    await this.world.disk.writeFile(path, content)
+  }
+
+  /** The newest one first. */
+  private async manifests(): Promise<string[]> {
+    const names = await this.options.storage.list(`${this.options.directory}/manifests`)
+    return names.toSorted().toReversed()
+  }
+
+  private async manifest(name: string): Promise<Manifest | null> {
+    const content = await this.options.storage.get(name)
+    if (content === null) return null
+    const manifest = JSON.parse(Buffer.from(content).toString()) as Manifest
+    if (manifest.format !== 1)
+      throw new Error(`it has format ${String(manifest.format)}, which this version does not support`)
+    return manifest
+  }
+
+  /** Runs a few concurrently, and starts no more after the first error. */
+  private async each<T>(items: readonly T[], run: (item: T) => Promise<void>): Promise<void> {
+    const left = items.values()
+    const errors: unknown[] = []
+    const worker = async (): Promise<void> => {
+      for (const item of left) {
+        this.signal.throwIfAborted()
+        if (errors.length > 0) return
+        await run(item)
+      }
+    }
+    await Promise.all(Array.from({ length: CONCURRENCY }, () => worker().catch((error: unknown) => errors.push(error))))
+    if (errors.length > 0) throw errors[0]
+  }
+
+  private warn(error: unknown, what: string): void {
+    this.options.log.warn({ task: this.options.directory, error }, what)
+  }
+}
+
+/** What cannot be deleted now is deleted when a worker starts. */
+async function deleteCopy({ disk }: World, path: string): Promise<void> {
+  await disk.remove(path).catch(() => undefined)
+}
+
+function sha256(content: Uint8Array): string {
+  return createHash('sha256').update(content).digest('hex')
+}
+
+function manifestTime(manifest: string): number {
+  return Number(basename(manifest).split('-')[0])
+}

@@ -1,0 +1,139 @@
+import { resolveStartOffsets } from '../resume/changelog-start-offsets.ts'
+import { readLogs } from '../input/logs.ts'
+import { committedState } from '../resume/progress.ts'
+import { restore } from './restore.ts'
+import type { StateCleaner } from './state-cleaner.ts'
+import type { State } from './state.ts'
+import { openTaskState, type TaskStateDeps } from './task-state.ts'
+import { sleep } from '../world.ts'
+
+export interface StandbyDeps extends Omit<TaskStateDeps, 'signal'> {
+  /** Called once the standby has caught up with the changelogs. */
+  readonly completed: () => void
+}
+
+/** How far a standby may lag: it polls for new records at this interval. */
+const INTERVAL_MS = 2_000
+const RETRY_MS = 1_000
+
+/** A standby replica of the state of a task that another worker runs. It follows the changelogs. */
+export class Standby {
+  /** How many changelog records the standby lags behind. */
+  recordsToRestore = 0
+  /** How many changes the standby has applied. */
+  changes = 0
+  readonly id: string
+  private readonly deps: StandbyDeps
+  private readonly ending = new AbortController()
+  private readonly ended: Promise<void>
+
+  constructor(deps: StandbyDeps) {
+    this.deps = deps
+    this.id = deps.id
+    this.ended = this.run()
+  }
+
+  /** Never rejects. */
+  stop(): Promise<void> {
+    this.ending.abort()
+    return this.ended
+  }
+
+  private async run(): Promise<void> {
+    const { signal } = this.ending
+    while (!signal.aborted)
+      try {
+        await this.follow()
+      } catch (error) {
+        if (signal.aborted) return
+        this.deps.settings.log.warn({ task: this.id, error }, 'cannot update the standby replica')
+        await this.pause(RETRY_MS)
+      }
+  }
+
+  private async follow(): Promise<void> {
+    const { signal } = this.ending
+    await using opened = await openTaskState({ ...this.deps, signal })
+    for (let isFirst = true; !signal.aborted; isFirst = false) {
+      await this.catchUp(opened.state)
+      if (isFirst) this.deps.completed()
+      await this.pause(INTERVAL_MS)
+    }
+  }
+
+  private async catchUp(state: State): Promise<void> {
+    const { world, client, topology, subTopology, partition, settings } = this.deps
+    const committed = await client.admin.groups.offsets(topology.name)
+    const task = { world, client, topology, subTopology, partition, state, logs: await readLogs(client, this.deps) }
+    await restore({
+      ...task,
+      storeStarts: resolveStartOffsets({
+        ...task,
+        position: state.position,
+        ...committedState(subTopology, partition, committed),
+      }),
+      // A table must not be ahead of the task that may resume here.
+      offsets: new Map(
+        committed.filter((one) => one.partition === partition).map(({ topic, offset }) => [topic, offset]),
+      ),
+      isTransactional: settings.guarantee === 'exactlyOnce',
+      signal: this.ending.signal,
+      progress: (left) => {
+        this.recordsToRestore = left
+        this.changes = state.changes
+      },
+    })
+  }
+
+  private pause(ms: number): Promise<void> {
+    return sleep(this.deps.world, ms, this.ending.signal)
+  }
+}
+
+export interface StandbysDeps {
+  readonly copies: StateCleaner
+  readonly create: (task: string) => Standby
+}
+
+/** The standby replicas on this worker. */
+export class Standbys {
+  private readonly deps: StandbysDeps
+  private readonly running = new Map<string, Standby>()
+  private readonly ending = new Map<string, Promise<void>>()
+
+  constructor(deps: StandbysDeps) {
+    this.deps = deps
+  }
+
+  get all(): readonly Standby[] {
+    return [...this.running.values()]
+  }
+
+  /** Keeps standbys of exactly these tasks from now on. */
+  assign(wanted: ReadonlySet<string>): void {
+    for (const task of this.running.keys()) if (!wanted.has(task)) void this.end(task)
+    for (const task of wanted) {
+      if (this.running.has(task)) continue
+      this.deps.copies.use(task)
+      this.running.set(task, this.deps.create(task))
+    }
+  }
+
+  /** Stops a standby, for example because the task starts here. The state stays on disk. */
+  end(task: string): Promise<void> {
+    const standby = this.running.get(task)
+    if (standby === undefined) return this.ending.get(task) ?? Promise.resolve()
+    this.running.delete(task)
+    this.deps.copies.release(task, standby.changes)
+    const ended = standby.stop().then(() => {
+      if (this.ending.get(task) === ended) this.ending.delete(task)
+    })
+    this.ending.set(task, ended)
+    return ended
+  }
+
+  async close(): Promise<void> {
+    this.assign(new Set())
+    await Promise.all(this.ending.values())
+  }
+}

@@ -1,0 +1,335 @@
+import { basename } from 'node:path'
+import { errorMessage, type Logger, MillraceError } from '@millrace/base'
+import type { StoreChange, StoredValue } from '../../task/store.ts'
+import type { RestoreCounts } from '../resume/restore-counts.ts'
+import { type Database, type DatabaseChange, type KeyRange, sleep, type World } from '../world.ts'
+import { countWrites, linkWrite } from './write-chain.ts'
+
+/** The position of a task's state. It is written in the same batch as the data. */
+export interface StatePosition {
+  /** By topic: the offset after the last record that the state contains. Empty while it has later changelog records. */
+  readonly offsets: Readonly<Record<string, number>>
+  /** By store: the offset in its changelog after the last change that the state contains. */
+  readonly changelogs: Readonly<Record<string, number>>
+  /** The IDs of these topics. Offsets are meaningless in a recreated topic. */
+  readonly topicIds: Readonly<Record<string, string>>
+  /** `StoreStartOffsets`, under their stored name. Missing where that is the beginning, and in states of earlier versions. */
+  readonly begins?: Readonly<Record<string, number>>
+  /** The restore counts when the state was last opened. Missing in states of earlier versions. */
+  readonly restores?: RestoreCounts
+  /** When the state was last caught up with its changelogs, in milliseconds since 1970. */
+  readonly completeAt: number
+}
+
+type PositionChange = Partial<Omit<StatePosition, 'offsets'> & { readonly offsets: StatePosition['offsets'] | null }>
+
+const NOTHING: StatePosition = { offsets: {}, changelogs: {}, topicIds: {}, completeAt: 0 }
+/** No store has an empty name. */
+const POSITION = Buffer.from('\0position')
+const TIMESTAMP_BYTES = 8
+const PAGE_SIZE = 2_000
+const REOPEN_TRIES = 50
+const REOPEN_MS = 20
+
+/** Marks directories that do not belong to a task. Tasks are named after topics, whose names cannot contain it. */
+export const SUFFIX_SEPARATOR = '@'
+
+export interface StateDeps {
+  readonly world: World
+  readonly log: Logger
+}
+
+export interface StateEntry extends StoredValue {
+  readonly key: Uint8Array
+}
+
+/** Creates a state directory from another source, such as a snapshot, or does nothing. */
+export type FillDirectory = (path: string) => Promise<void>
+
+/**
+ * The state of a task in its own directory: a LevelDB database, which only one process can open. A key is the name of the store, a zero byte and the key
+ * of the changelog; a value is the timestamp as a 64-bit float and the value of the changelog.
+ */
+export class State implements AsyncDisposable {
+  readonly path: string
+  position: StatePosition
+  private readonly world: World
+  private database: Database
+  private writes: number
+  private readonly prefixes = new Map<string, Buffer>()
+  private isDamaged = false
+  /** While the database is closed for a checkpoint. */
+  private pause: Promise<void> | null = null
+  private readonly queries = new Set<Promise<unknown>>()
+
+  private constructor(world: World, path: string, { database, writes }: { database: Database; writes: number }) {
+    this.writes = writes
+    this.world = world
+    this.path = path
+    this.database = database
+    this.position = {
+      ...NOTHING,
+      ...(JSON.parse(database.get(POSITION)?.toString() ?? '{}') as Partial<StatePosition>),
+    }
+  }
+
+  /** Opens the directory as `find` does. If there is no state, it is created with `fill`, or else empty. */
+  static async open(deps: StateDeps, path: string, fill?: FillDirectory): Promise<State> {
+    const found = await State.find(deps, path)
+    if (found !== null) return found
+    await fill?.(path)
+    return (await State.read(deps, path)) ?? State.open(deps, path)
+  }
+
+  /**
+   * Opens existing state, and resolves with null if there is none. Damaged state is deleted, because the changelogs
+   * have it all. It rejects with DIRECTORY_LOCKED while another worker has the state open.
+   */
+  static async find(deps: StateDeps, path: string): Promise<State | null> {
+    return deps.world.disk.hasDatabase(path) ? State.read(deps, path) : null
+  }
+
+  private static async read({ world, log }: StateDeps, path: string): Promise<State | null> {
+    let database: Database | undefined
+    try {
+      database = await world.disk.openDatabase(path)
+      return new State(world, path, { database, writes: await countWrites(database) })
+    } catch (error) {
+      await database?.close()
+      if (errorCode(error) !== 'LEVEL_CORRUPTION') throw openError(path, error)
+      log.warn({ task: basename(path), error }, 'the local state is damaged, so it is deleted and rebuilt')
+      await world.disk.remove(path)
+      return null
+    }
+  }
+
+  /** False after a checkpoint that could not reopen the database. */
+  get isOpen(): boolean {
+    return this.database.isOpen
+  }
+
+  /** How many changelog records the state has applied: of two copies, the one with more is newer. */
+  get changes(): number {
+    return Object.values(this.position.changelogs).reduce((sum, offset) => sum + offset, 0)
+  }
+
+  /** Synchronous, because an awaited read for each record is ten times slower. */
+  get(store: string, key: Uint8Array): StoredValue | undefined {
+    try {
+      const found = this.database.get(this.encodeKey(store, key))
+      return found && decodeValue(found)
+    } catch (error) {
+      throw this.failure('read', error)
+    }
+  }
+
+  /** Committed keys of a store, in order. */
+  async keys(store: string, range: KeyRange): Promise<Uint8Array[]> {
+    return (await this.scan(store, range, { values: false })).map(([key]) => key)
+  }
+
+  /** Committed entries of a store in the order of their keys, for queries. */
+  async entries(store: string, range: KeyRange): Promise<StateEntry[]> {
+    return (await this.scan(store, range, { values: true })).map(([key, value]) => ({ key, ...decodeValue(value) }))
+  }
+
+  private async scan(
+    store: string,
+    { limit, reverse = false, ...bounds }: KeyRange,
+    { values }: { readonly values: boolean },
+  ): Promise<[key: Buffer, value: Buffer][]> {
+    const { length } = this.storePrefix(store)
+    const { gte, lt } = this.range(store)
+    const range = {
+      ...(bounds.gte === undefined && bounds.gt === undefined ? { gte } : {}),
+      ...(bounds.lte === undefined && bounds.lt === undefined ? { lt } : {}),
+      ...Object.fromEntries(Object.entries(bounds).map(([name, key]) => [name, this.encodeKey(store, key)])),
+    }
+    const found = await this.query(() => this.database.entries({ ...range, limit, reverse, values }))
+    return found.map(([key, value]) => [key.subarray(length), value])
+  }
+
+  /** All entries of a range of a store. See `paginate`. */
+  pages(store: string, range: KeyRange): AsyncGenerator<readonly StateEntry[], void> {
+    return paginate((rest) => this.entries(store, rest), range)
+  }
+
+  /** The approximate size of each store on disk. */
+  sizes(stores: readonly string[]): Promise<readonly number[]> {
+    return this.query(() =>
+      Promise.all(
+        stores.map((store) => {
+          const { gte, lt } = this.range(store)
+          return this.database.size(gte, lt)
+        }),
+      ),
+    )
+  }
+
+  /** Writes the changes and the new position atomically, one call at a time. With `null`, the offsets are cleared. */
+  async write(changes: readonly StoreChange[], position: PositionChange): Promise<void> {
+    const { offsets, changelogs, topicIds, begins } = this.position
+    const next = {
+      offsets: position.offsets === null ? {} : { ...offsets, ...position.offsets },
+      changelogs: { ...changelogs, ...position.changelogs },
+      topicIds: { ...topicIds, ...position.topicIds },
+      begins: { ...begins, ...position.begins },
+      restores: { ...this.position.restores, ...position.restores },
+      completeAt: position.completeAt ?? this.position.completeAt,
+    }
+    const batch = changes.map(({ store, key, value, timestamp }): DatabaseChange => [
+      this.encodeKey(store, key),
+      value && encodeValue(value, timestamp),
+    ])
+    batch.push([POSITION, Buffer.from(JSON.stringify(next))], ...linkWrite(++this.writes))
+    try {
+      await this.database.write(batch)
+    } catch (error) {
+      throw this.failure('written', error)
+    }
+    this.position = next
+  }
+
+  /** Deletes all entries of a store, and its position. */
+  async clear(store: string): Promise<void> {
+    const { [store]: _, ...changelogs } = this.position.changelogs
+    this.position = { ...this.position, changelogs }
+    for await (const page of this.pages(store, { limit: PAGE_SIZE })) {
+      const deletions = page.map(({ key, timestamp }) => ({ store, key, value: null, timestamp }))
+      await this.write(deletions, {})
+    }
+  }
+
+  /**
+   * Creates a checkpoint of the state in a new directory, with hard links to its SSTables. LevelDB has a consistent set of files only while it is closed,
+   * so nothing may read or write meanwhile, apart from queries, which wait.
+   */
+  async checkpoint(directory: string): Promise<void> {
+    this.pause = this.copyTo(directory)
+    try {
+      await this.pause
+    } finally {
+      this.pause = null
+    }
+  }
+
+  async close(): Promise<void> {
+    await Promise.allSettled(this.queries)
+    await this.database.close()
+    if (this.isDamaged) await this.world.disk.remove(this.path)
+  }
+
+  /** Closes the state and deletes it. */
+  discard(): Promise<void> {
+    this.isDamaged = true
+    return this.close()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close()
+  }
+
+  private async copyTo(directory: string): Promise<void> {
+    await Promise.allSettled(this.queries)
+    await this.database.close()
+    try {
+      await this.world.disk.copyDatabase(this.path, directory)
+    } finally {
+      await this.reopen()
+    }
+  }
+
+  /** A worker that has just started may be inspecting the directory at this moment. */
+  private async reopen(): Promise<void> {
+    for (let tries = 1; ; tries++)
+      try {
+        this.database = await this.world.disk.openDatabase(this.path)
+        return
+      } catch (error) {
+        if (errorCode(error) !== 'LEVEL_LOCKED' || tries === REOPEN_TRIES) throw openError(this.path, error)
+        await sleep(this.world, REOPEN_MS)
+      }
+  }
+
+  private async query<T>(read: () => Promise<T>): Promise<T> {
+    while (this.pause !== null) await this.pause.catch(() => undefined)
+    if (!this.isOpen)
+      throw new MillraceError('REQUEST_REFUSED', `The task ${basename(this.path)} has stopped on this worker.`, {
+        retriable: true,
+        fix: 'Retry in a moment: it restarts on this worker or another one.',
+      })
+    const result = read().catch((error: unknown) => Promise.reject(this.failure('read', error)))
+    this.queries.add(result)
+    return result.finally(() => this.queries.delete(result))
+  }
+
+  /** An error that shows damage is retriable, because the state is deleted when it is closed. */
+  private failure(what: string, error: unknown): MillraceError {
+    this.isDamaged ||= errorCode(error) === 'LEVEL_CORRUPTION'
+    return stateError(this.path, what, error, this.isDamaged)
+  }
+
+  private range(store: string): { readonly gte: Buffer; readonly lt: Buffer } {
+    return { gte: this.storePrefix(store), lt: Buffer.from(`${store}\u0001`) }
+  }
+
+  private encodeKey(store: string, key: Uint8Array): Buffer {
+    return Buffer.concat([this.storePrefix(store), key])
+  }
+
+  private storePrefix(store: string): Buffer {
+    let prefix = this.prefixes.get(store)
+    if (prefix === undefined) this.prefixes.set(store, (prefix = Buffer.from(`${store}\0`)))
+    return prefix
+  }
+}
+
+/** All entries of a range, in pages of `limit`. The last page is shorter, and can be empty. */
+export async function* paginate(
+  read: (range: KeyRange) => Promise<readonly StateEntry[]>,
+  range: KeyRange,
+): AsyncGenerator<readonly StateEntry[], void> {
+  for (let rest = range; ;) {
+    const page = await read(rest)
+    yield page
+    const last = page.at(-1)
+    if (last === undefined || page.length < range.limit) return
+    const { gte, lte, ...others } = rest
+    rest =
+      range.reverse === true
+        ? { ...others, ...(gte && { gte }), lt: last.key }
+        : { ...others, ...(lte && { lte }), gt: last.key }
+  }
+}
+
+function encodeValue(value: Uint8Array, timestamp: number): Buffer {
+  const bytes = Buffer.allocUnsafe(TIMESTAMP_BYTES + value.length)
+  bytes.writeDoubleBE(timestamp)
+  bytes.set(value, TIMESTAMP_BYTES)
+  return bytes
+}
+
+function decodeValue(bytes: Buffer): StoredValue {
+  return { value: bytes.subarray(TIMESTAMP_BYTES), timestamp: bytes.readDoubleBE() }
+}
+
+function errorCode(error: unknown): string | undefined {
+  return (error as NodeJS.ErrnoException).code
+}
+
+function openError(path: string, cause: unknown): MillraceError {
+  if (errorCode(cause) !== 'LEVEL_LOCKED') return stateError(path, 'opened', cause)
+  return new MillraceError('DIRECTORY_LOCKED', `${path} is in use by another worker.`, {
+    cause,
+    retriable: true,
+    fix: 'Wait until that worker has stopped the task, or give each worker a stateDir of its own.',
+  })
+}
+
+function stateError(path: string, what: string, cause: unknown, retriable = false): MillraceError {
+  return new MillraceError('IO_FAILED', `The state in ${path} cannot be ${what}: ${errorMessage(cause)}`, {
+    cause,
+    retriable,
+    fix: 'Check that the disk has free space and that this process can write to the directory. Then restart the worker: it resumes from the last commit.',
+  })
+}

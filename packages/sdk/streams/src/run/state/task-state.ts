@@ -1,0 +1,67 @@
+import { join } from 'node:path'
+import type { Client } from '@millrace/client'
+import { restoreCounts, predatesRestore } from '../resume/restore-counts.ts'
+import { describeLogs, inputTopics, type TaskScope } from '../input/logs.ts'
+import type { RunSettings } from '../options.ts'
+import { isTooOld } from './restore.ts'
+import { Snapshots } from './snapshots.ts'
+import { State, type StatePosition } from './state.ts'
+import type { World } from '../world.ts'
+
+export interface TaskStateDeps extends TaskScope {
+  readonly world: World
+  readonly client: Client
+  readonly settings: RunSettings
+  /** The name of the task. */
+  readonly id: string
+  readonly signal: AbortSignal
+}
+
+/** The state of a task on this machine, and its snapshots, if it has them. */
+export interface TaskState extends AsyncDisposable {
+  readonly state: State
+  readonly snapshots: Snapshots | null
+}
+
+/** The state directory of an application. */
+export function resolveStateDir({ stateDir }: RunSettings, application: string): string {
+  return join(stateDir, application)
+}
+
+/** Opens the state of a task. Without local state, or with one from before a restore of the cluster, it starts from the latest snapshot. */
+export async function openTaskState(deps: TaskStateDeps): Promise<TaskState> {
+  const { world, topology, settings, id, signal, subTopology } = deps
+  const { log } = settings
+  const hasSnapshots = settings.snapshots !== null && subTopology.stores.length > 0
+  const snapshots = hasSnapshots
+    ? new Snapshots({ ...settings.snapshots, world, directory: `${topology.name}/${id}`, log, signal })
+    : null
+  const topics = await describeLogs(deps.client, deps)
+  const restores = restoreCounts(topics)
+  const changelogs = topics.filter(({ name }) => !inputTopics(subTopology).includes(name))
+  // The changelogs must still have all changes that came after a snapshot.
+  const isUsable = (position: StatePosition): boolean =>
+    changelogs.every(({ name, topicId }) => (position.topicIds[name] ?? topicId) === topicId) &&
+    !isTooOld(position.completeAt, world.wallMs()) &&
+    !predatesRestore(position, restores)
+  const open = (): Promise<State> =>
+    State.open({ world, log }, join(resolveStateDir(settings, topology.name), id), async (path) =>
+      snapshots?.restore(path, isUsable),
+    )
+  let state = await open()
+  if (predatesRestore(state.position, restores)) {
+    log.warn({ task: id }, 'the cluster was restored from a backup, so the local state is rebuilt')
+    await state.discard()
+    state = await open()
+  }
+  // They reach the disk with the first change.
+  state.position = { ...state.position, restores }
+  return {
+    state,
+    snapshots,
+    async [Symbol.asyncDispose]() {
+      await snapshots?.close()
+      await state.close()
+    },
+  }
+}

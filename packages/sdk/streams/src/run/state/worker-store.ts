@@ -1,0 +1,112 @@
+import type { StoreSpec } from '../../task/store.ts'
+import { paginate, type StateEntry } from './state.ts'
+import type { KeyRange } from '../world.ts'
+
+/** The range of a query. All bounds are inclusive and optional. */
+export interface StoreRange<K> {
+  /** The first key to return, in the byte order of the encoded keys. Default: no limit. */
+  readonly from?: K
+  /** The last key to return, in the byte order of the encoded keys. Default: no limit. */
+  readonly to?: K
+  /** Only for windows: those that start at this time or later. */
+  readonly since?: Date | number
+  /** Only for windows: those that start at this time or earlier. */
+  readonly until?: Date | number
+}
+
+export interface StoredEntry<K, V> {
+  readonly key: K
+  readonly value: V
+  /** The start of the window, for a windowed store. */
+  readonly start?: number
+}
+
+/** Reads entries of one partition of a store. Rejects if another worker owns it. */
+export type ReadPage = (range: KeyRange) => Promise<readonly StateEntry[]>
+
+/** The partitions of a store. */
+export interface StorePartitions {
+  of(key: unknown): Promise<ReadPage>
+  /** The partitions that this worker owns. */
+  all(): Promise<readonly ReadPage[]>
+}
+
+const PAGE = 500
+const START_BYTES = 8
+/** After the start of any window, which is a positive 64-bit integer. */
+const LAST_START = Buffer.alloc(START_BYTES, 0xff)
+
+/** The committed state of a step on this worker, for interactive queries. They wait for starting tasks, and reject with a retriable error after `queryTimeout`. */
+export class WorkerStore<K, V> {
+  private readonly spec: StoreSpec
+  private readonly partitions: StorePartitions
+
+  /** @internal */
+  constructor(spec: StoreSpec, partitions: StorePartitions) {
+    this.spec = spec
+    this.partitions = partitions
+  }
+
+  /**
+   * The value of a key. For windows, that of the window that starts at `start`, or else of the latest one. Rejects if another worker owns the key, which
+   * `worker.locate` finds.
+   */
+  async get(key: K, start?: Date | number): Promise<V | undefined> {
+    const read = await this.partitions.of(key)
+    const bounds = start === undefined ? {} : { since: start, until: start }
+    for await (const { value } of this.scan(read, { from: key, to: key, ...bounds }, true)) return value
+    return undefined
+  }
+
+  /** The entries on this worker, partition by partition, each in the byte order of its keys. */
+  async *entries(range: StoreRange<K> = {}): AsyncGenerator<StoredEntry<K, V>, void> {
+    for (const read of await this.partitions.all()) yield* this.scan(read, range, false)
+  }
+
+  private async *scan(read: ReadPage, range: StoreRange<K>, reverse: boolean): AsyncGenerator<StoredEntry<K, V>, void> {
+    const { name, value: format, shown = (value: unknown) => value } = this.spec
+    for await (const page of paginate(read, { ...this.toKeyRange(range), limit: PAGE, reverse }))
+      for (const { key, value } of page) {
+        const found = this.decodeKey(key, range)
+        const result = found === null ? undefined : shown(format.decode(value, { topic: name, part: 'value' }))
+        if (found !== null && result !== undefined) yield { ...found, value: result as V }
+      }
+  }
+
+  /** A byte range that contains the requested entries, and possibly others. */
+  private toKeyRange({ from, to, since }: StoreRange<K>): Omit<KeyRange, 'limit'> {
+    const isWindow = this.spec.role === 'windows'
+    const context = { topic: this.spec.name, part: 'key' } as const
+    const bytes = (key: K, start: number): Buffer =>
+      Buffer.from(this.spec.keys.encode(isWindow ? { key, start } : key, context))
+    const isOneKey = from !== undefined && to !== undefined && bytes(from, 0).equals(bytes(to, 0))
+    const withoutStart = (key: Buffer): Buffer => (isWindow ? key.subarray(0, -START_BYTES) : key)
+    return {
+      ...(from === undefined
+        ? {}
+        : { gte: isOneKey ? bytes(from, Math.max(0, Number(since ?? 0))) : withoutStart(bytes(from, 0)) }),
+      ...(to === undefined
+        ? {}
+        : { lte: isWindow ? Buffer.concat([withoutStart(bytes(to, 0)), LAST_START]) : bytes(to, 0) }),
+    }
+  }
+
+  /** Null for an entry outside of the range: keys of different lengths are interleaved with the starts of their windows. */
+  private decodeKey(
+    bytes: Uint8Array,
+    { from, to, since, until }: StoreRange<K>,
+  ): Pick<StoredEntry<K, V>, 'key'> | null {
+    const { keys, name, role } = this.spec
+    const context = { topic: name, part: 'key' } as const
+    const found: unknown = keys.decode(bytes, context)
+    if (role !== 'windows') return { key: found as K }
+    const { key, start } = found as { readonly key: K; readonly start: number }
+    if (start < Number(since ?? -Infinity) || start > Number(until ?? Infinity)) return null
+    const own = Buffer.from(bytes).subarray(0, -START_BYTES)
+    const bound = (wanted: K): Buffer =>
+      Buffer.from(keys.encode({ key: wanted, start }, context)).subarray(0, -START_BYTES)
+    if (from !== undefined && own.compare(bound(from)) < 0) return null
+    if (to !== undefined && own.compare(bound(to)) > 0) return null
+    return { key, start } as { readonly key: K }
+  }
+}

@@ -1,0 +1,81 @@
+import { MillraceError } from '@millrace/base'
+import type { RecordHeader } from '@millrace/client'
+import { extendedJson } from '../../task/state-format.ts'
+import type { StepError } from '../../task/step-error.ts'
+import {
+  rejectionReason,
+  timeRefusal,
+  toTimestamp,
+  type TopicLimits,
+  type RecordContent,
+} from '../../task/topic-limits.ts'
+
+export interface DeadLetterTopic {
+  readonly topic: string
+  readonly limits: TopicLimits
+  readonly now: number
+}
+
+/** The lengths to which an error message is truncated if its dead letter is too large. A message can quote a whole record. */
+const MESSAGE_LENGTHS = [2000, 200, 0]
+
+/**
+ * The record for a dead letter topic: what could not be processed, with the step and the error in its headers. It is adjusted until the topic accepts it,
+ * which `isChanged` indicates. Throws `MillraceError` CONFIG_INVALID if not even the position of the record fits.
+ */
+export function deadLetter(
+  error: StepError,
+  { topic, limits, now }: DeadLetterTopic,
+): { readonly record: RecordContent; readonly isChanged: boolean } {
+  const { step, message, input } = error
+  const { key, value, headers, timestamp: time } = input ?? buildContent(error, now)
+  const hasTime = timeRefusal(limits, time, now) === null
+  const timestamp = hasTime ? toTimestamp(time) : now
+  const position = input === null ? {} : { topic: input.topic, partition: input.partition, offset: input.offset }
+  const details = (text: string): RecordHeader[] =>
+    buildHeaders({ step, error: text, ...position, ...(hasTime ? {} : { timestamp: time }) })
+  // Compaction keeps one record of each key.
+  const ownKey = limits.isCompacted
+    ? Buffer.from(Object.values(input === null ? [step, time] : position).join('-'))
+    : null
+  const whole = { key: key ?? ownKey, value, timestamp, headers: [...headers, ...details(message)] }
+  const problem = rejectionReason(limits, whole, now)
+  if (problem === null) return { record: whole, isChanged: !hasTime || whole.key !== key }
+  const missing = buildHeaders({ missing: `the record ${problem}` })
+  const record = [
+    ...MESSAGE_LENGTHS.slice(0, -1).map((maxLength) => ({
+      ...whole,
+      headers: [...headers, ...details(message.slice(0, maxLength))],
+    })),
+    ...MESSAGE_LENGTHS.map((maxLength) => ({
+      key: ownKey,
+      value: null,
+      timestamp,
+      headers: [...details(message.slice(0, maxLength)), ...missing],
+    })),
+  ].find((one) => rejectionReason(limits, one, now) === null)
+  if (record !== undefined) return { record, isChanged: true }
+  throw new MillraceError('CONFIG_INVALID', `The dead letter topic ${topic} accepts no records: this one ${problem}.`, {
+    fix: 'Change that setting of the topic.',
+    cause: error,
+  })
+}
+
+/** The output of a window or a timer was never read from a topic. */
+function buildContent({ record }: StepError, now: number): RecordContent {
+  const { key = null, value = null, headers = [], timestamp = now } = record ?? {}
+  return { key: typeof key === 'string' ? Buffer.from(key) : asJson(key), value: asJson(value), headers, timestamp }
+}
+
+function asJson(value: unknown): Uint8Array | null {
+  try {
+    return value === null ? null : extendedJson.encode(value)
+  } catch {
+    // This may be why it has failed.
+    return null
+  }
+}
+
+function buildHeaders(details: Readonly<Record<string, string | number>>): RecordHeader[] {
+  return Object.entries(details).map(([name, text]) => ({ key: `millrace-${name}`, value: Buffer.from(`${text}`) }))
+}

@@ -1,0 +1,67 @@
+import { MillraceError, isRetriable } from '@millrace/base'
+import { type ConsumedRecord, isAccessError } from '@millrace/client'
+import type { SubTopology } from '../../graph/topology.ts'
+import type { StepError } from '../../task/step-error.ts'
+import type { OutputRecord } from '../../task/task-options.ts'
+import { RefusedError } from '../../task/topic-limits.ts'
+import { deadLetter } from './dead-letter.ts'
+import type { RunSettings } from '../options.ts'
+import type { WrittenTopics } from '../commit/written-topics.ts'
+import type { World } from '../world.ts'
+
+export interface FailureDeps {
+  readonly world: World
+  readonly subTopology: SubTopology
+  readonly settings: Pick<RunSettings, 'onError' | 'log'>
+  readonly written: WrittenTopics
+  readonly send: (record: OutputRecord) => void
+}
+
+/** Applies `onError` to the errors of records, windows and timers. */
+export class Failures {
+  private readonly deps: FailureDeps
+  /** Whether a record was dropped or changed since the last commit because of the limits of a topic. */
+  private dependsOnLimits = false
+  /** A record can fail several times, as after `flatMap`. With a dead letter for each error, it would be sent back as many times. */
+  private readonly deadLettered = new WeakSet<ConsumedRecord>()
+
+  constructor(deps: FailureDeps) {
+    this.deps = deps
+  }
+
+  /** Throws if the task has to stop. */
+  handle(error: StepError): void {
+    const { settings, subTopology, written, send } = this.deps
+    const { onError, log } = settings
+    const { cause, step, input } = error
+    // It is not the record's fault if the state cannot be read, or if the registry with the schema of a result does not respond.
+    if (cause instanceof MillraceError && cause.code === 'IO_FAILED') throw cause
+    if (isRetriable(cause) && subTopology.sinks.some(({ name }) => name === step)) throw cause
+    // Nor if a permission is missing or a login is rejected, in whichever step.
+    if (isAccessError(cause)) throw cause
+    if (onError === 'fail') throw error
+    log.warn({ error }, onError === 'skip' ? 'record skipped' : 'record sent to the dead letter topic')
+    if (cause instanceof RefusedError) this.dependsOnLimits = true
+    if (onError === 'skip' || (input !== null && this.deadLettered.has(input))) return
+    const { deadLetter: topic } = onError
+    const { record, isChanged } = deadLetter(error, {
+      topic,
+      limits: written.limits(topic),
+      now: this.deps.world.wallMs(),
+    })
+    if (isChanged) this.dependsOnLimits = true
+    send({ ...record, topic })
+    if (input !== null) this.deadLettered.add(input)
+  }
+
+  /** Called before a commit. If a limit was raised in the meantime, this rejects and the records are reprocessed, so that none is lost. */
+  async confirm(): Promise<void> {
+    if (!this.dependsOnLimits) return
+    this.dependsOnLimits = false
+    if (await this.deps.written.read())
+      throw new MillraceError('REQUEST_REFUSED', 'the settings of a topic that the task writes have changed', {
+        retriable: true,
+        fix: 'The task resumes from its last commit.',
+      })
+  }
+}

@@ -1,0 +1,397 @@
+import type { Client, ConsumedRecord } from '@millrace/client'
+import { type SubTopology, type Topology, writerTasks } from '../../graph/topology.ts'
+import { preparation } from '../../task/source.ts'
+import type { Store } from '../../task/store.ts'
+import type { GracePeriodHistory, OutputRecord, TaskHost, TaskOptions } from '../../task/task-options.ts'
+import { Task } from '../../task/task.ts'
+import { CommitRecords } from '../commit/commit-records.ts'
+import { CommitWait } from '../commit/commit-wait.ts'
+import { Failures } from './failures.ts'
+import type { InputPosition } from '../input/input.ts'
+import { Inputs, type InputsDeps } from '../input/inputs.ts'
+import { MarkerWriter } from '../commit/markers.ts'
+import type { RunSettings } from '../options.ts'
+import type { CommitRecord, Outputs } from '../commit/outputs.ts'
+import { offsetsToCommit, type Progress } from '../resume/progress.ts'
+import { readSampleKeys } from '../input/sample-keys.ts'
+import type { State } from '../state/state.ts'
+import { loadReaderSchemas, rereadTables, tableSchemas } from '../versions/table-schemas.ts'
+import { type PartitionCounts, countTasks } from '../topics.ts'
+import { Turn } from './turn.ts'
+import { WrittenTopics } from '../commit/written-topics.ts'
+import { nextTurn, type World } from '../world.ts'
+
+/** What the tasks of a worker share. */
+export interface TaskDeps {
+  readonly world: World
+  readonly client: Client
+  readonly topology: Topology
+  readonly counts: PartitionCounts
+  readonly settings: RunSettings
+  readonly idleMs: number
+  /** A store of a global table. */
+  readonly global: (store: string) => Store<unknown, unknown>
+}
+
+export interface LoopDeps extends TaskDeps, Pick<InputsDeps, 'watch'> {
+  readonly subTopology: SubTopology
+  readonly partition: number
+  readonly state: State
+  readonly outputs: Pick<Outputs, 'commit'>
+  readonly progress: Progress
+  readonly gracePeriods: GracePeriodHistory
+  /** Default: the topics accept everything. */
+  readonly written?: WrittenTopics
+  readonly sizes?: Pick<TaskOptions, 'cacheBytes' | 'pageSize'>
+  /** Takes a snapshot of the state if one is due. */
+  readonly saveState: () => Promise<void>
+  /** Aborted when the task has to stop. */
+  readonly ending: AbortSignal
+  /** Aborted when it has to stop without a commit. */
+  readonly dropped: AbortSignal
+}
+
+/** What a task has done since it started here. */
+export interface LoopCounts {
+  records: number
+  commits: number
+  /** Records that could not be processed, and were skipped or written to the dead letter topic. */
+  failedRecords: number
+}
+
+/** A store caches up to twice this size. */
+export const CACHE_BYTES = 2 << 20
+/** The approximate maximum size of a transaction. */
+const RECORDS_IN_COMMIT = 20_000
+const BYTES_IN_COMMIT = 16 << 20
+const MAX_CHANGES = { count: RECORDS_IN_COMMIT, bytes: 32 << 20 }
+/** How often a task without records checks whether the watermark has advanced: more often if other tasks wait for it. */
+const POLL_INTERVAL_MS = 1_000
+const REPARTITION_POLL_MS = 200
+const MIN_PAUSE_MS = 5
+/** How often the clock advances while a commit waits for asynchronous steps. */
+const CLOCK_MS = 50
+const PURGE_MS = 20_000
+
+/** Runs a task from one commit to the next. After an error it is discarded, and a new loop resumes from the last commit. */
+export class TaskLoop implements Disposable {
+  readonly counts: LoopCounts = { records: 0, commits: 0, failedRecords: 0 }
+  private readonly deps: LoopDeps
+  private readonly task: Task
+  private readonly inputs: Inputs
+  private readonly written: WrittenTopics
+  private readonly markers: MarkerWriter
+  private readonly failures: Failures
+  private readonly commitRecords: CommitRecords
+  private readonly prepare: ReturnType<typeof preparation>
+  private readonly pollMs: number
+  private records: CommitRecord[] = []
+  /** The size of the values that were read and written since the last commit. */
+  private bytes = 0
+  private readonly turn: Turn
+  private committed: string
+  private progress: Progress
+  private hasProcessed = false
+  /** No timer fires while a commit waits for asynchronous steps, or there might always be another row in them. */
+  private isSettling = false
+  private committedAt: number
+  /** The first commit also purges, so that a worker that restarts often leaves nothing behind. */
+  private purgedAt = -Infinity
+
+  private constructor(deps: LoopDeps, sampleKeys: ReadonlyMap<string, unknown>) {
+    const { topology, subTopology, partition, progress, idleMs, settings } = deps
+    this.deps = deps
+    this.turn = new Turn(deps.world)
+    this.committedAt = deps.world.now()
+    const written = (this.written = deps.written ?? new WrittenTopics(deps, [], settings.log))
+    this.markers = new MarkerWriter(deps.world, deps.counts, written)
+    this.failures = new Failures({ ...deps, written, send: (record) => this.send(record) })
+    this.commitRecords = new CommitRecords(deps, written)
+    this.prepare = preparation(subTopology.sources)
+    this.pollMs = subTopology.sinks.some(({ role }) => role === 'repartition') ? REPARTITION_POLL_MS : POLL_INTERVAL_MS
+    const writers = writerTasks(topology, subTopology, (writer) => countTasks(writer, deps.counts))
+    this.task = new Task({
+      application: topology.name,
+      subTopology,
+      partition,
+      hasSortedKeys: topology.hasSortedKeys,
+      sampleKeys,
+      mayRepeat: settings.guarantee === 'atLeastOnce',
+      host: this.host(),
+      now: this.wallClock,
+      idleMs,
+      commitMs: settings.commitMs,
+      ...(deps.sizes ?? { cacheBytes: CACHE_BYTES }),
+      // A repartition topic can have fewer partitions than another input. A task that has none of them gets no markers, and must not wait for any.
+      writers: Object.fromEntries(progress.offsets.map(({ topic }) => [topic, writers[topic] ?? []])),
+      gracePeriods: deps.gracePeriods,
+      checksState: written.checksState,
+      times: progress.times,
+      adopting: progress.adopting,
+    })
+    this.inputs = new Inputs(deps, progress.offsets, idleMs / 2)
+    this.committed = JSON.stringify([progress.offsets, progress.adopting ?? []])
+    this.progress = progress
+  }
+
+  static async create(deps: LoopDeps): Promise<TaskLoop> {
+    await loadReaderSchemas(deps.topology, deps.subTopology)
+    const loop = new TaskLoop(deps, await readSampleKeys(deps))
+    await loop.load().catch((error: unknown) => {
+      loop[Symbol.dispose]()
+      throw error
+    })
+    return loop
+  }
+
+  /**
+   * Processes the records that are missing in the unchecked inputs. Returns whether all were processed: the next commit then marks the inputs as checked. If
+   * the task has to stop first, they are checked again where it starts next.
+   */
+  async add(records: AsyncIterable<ConsumedRecord>): Promise<boolean> {
+    for await (const record of records) {
+      await this.runJobsUntil(() => !this.task.jobs.isBlocking)
+      if (this.deps.ending.aborted) return false
+      this.task.process(record)
+      this.hasProcessed = true
+      if (this.isDue || this.task.pending.isFull) await this.commit()
+    }
+    this.progress = { ...this.progress, unchecked: [] }
+    return true
+  }
+
+  /** Finishes with a commit, unless the task was lost. */
+  async run(): Promise<void> {
+    const { inputs } = this
+    const { ending, dropped } = this.deps
+    const stop = (): void => inputs.changed()
+    ending.addEventListener('abort', stop, { once: true })
+    try {
+      while (!ending.aborted) {
+        this.advance()
+        const isBusy = await this.process()
+        if (this.isDue) await this.commit({ mayProcess: true })
+        await this.pause({ isBusy, ms: this.pauseMs })
+      }
+      if (!dropped.aborted) await this.commit()
+    } finally {
+      ending.removeEventListener('abort', stop)
+    }
+  }
+
+  /** Closes the consumers, and ignores the results of pending calls. */
+  [Symbol.dispose](): void {
+    this.inputs.close()
+    this.task.end()
+  }
+
+  /** The offsets after the records that were processed, with the watermarks of their topics. */
+  get positions(): readonly (InputPosition & { readonly eventTime: number })[] {
+    const times = this.task.eventTimes()
+    return this.inputs.offsets.map((position) => ({ ...position, eventTime: times.get(position.topic) ?? -Infinity }))
+  }
+
+  /** Counters of the steps, such as `late`, by step. */
+  get stepCounts(): Readonly<Record<string, Readonly<Record<string, number>>>> {
+    return this.task.counters()
+  }
+
+  private async load(): Promise<void> {
+    const { deps, task } = this
+    await task.jobs.loaded()
+    const schemas = tableSchemas(deps.subTopology)
+    const { adopting = [], schemas: stored = {} } = this.progress
+    // An earlier release has emitted the rows as they are stored, so they must be recorded before they change.
+    if (adopting.length > 0 && Object.keys(schemas).some((topic) => schemas[topic] !== stored[topic]))
+      await this.runJobsUntil(() => task.jobs.isFinished)
+    if (deps.ending.aborted) return
+    let hasReread = false
+    for await (const _ of rereadTables(deps, (name) => task.store(name))) {
+      hasReread = true
+      if (this.isDue) await this.commit()
+    }
+    this.progress = { ...this.progress, schemas }
+    if (!hasReread) return
+    task.jobs.restartBackground()
+    // The new schemas are committed even if no row has changed.
+    this.committed = ''
+    await this.commit()
+  }
+
+  /** Takes no records meanwhile. It also resolves when the task has to stop. */
+  private async runJobsUntil(isDone: () => boolean): Promise<void> {
+    for (this.advance(); !isDone() && !this.deps.ending.aborted; this.advance()) {
+      if (this.isDue) await this.commit()
+      await this.pause({ isBusy: false, ms: this.pauseMs })
+    }
+  }
+
+  /** Gives a turn to jobs and timers. */
+  private advance(): void {
+    const { inputs } = this
+    this.turn.begin()
+    this.task.advance(inputs.clock(), inputs.unread, this.wallClock)
+  }
+
+  /** Yields to the event loop. A task that has nothing to do sleeps until it has, but for `ms` at most. */
+  private pause({ isBusy, ms }: { readonly isBusy: boolean; readonly ms: number }): Promise<void> {
+    const { hasDue, jobs, pending } = this.task
+    if (pending.hasResults) return nextTurn(this.deps.world)
+    const hasWork = jobs.isRunnable || (hasDue ? !jobs.isReading : isBusy)
+    return hasWork && !pending.isFull && !this.isSettling ? nextTurn(this.deps.world) : this.inputs.wait(ms)
+  }
+
+  private get wallClock(): number {
+    return this.deps.settings.clock?.now() ?? this.deps.world.wallMs()
+  }
+
+  private get isDue(): boolean {
+    return this.deps.world.now() - this.committedAt >= this.commitMs || this.isLarge
+  }
+
+  private get isLarge(): boolean {
+    return (
+      this.records.length >= RECORDS_IN_COMMIT || this.bytes >= BYTES_IN_COMMIT || this.task.changesReach(MAX_CHANGES)
+    )
+  }
+
+  /** With nothing to write, commits are rare: they only check whether the watermark has advanced. */
+  private get commitMs(): number {
+    const { records, task, hasProcessed } = this
+    const hasWork = hasProcessed || records.length > 0 || task.pending.count > 0
+    return hasWork ? this.deps.settings.commitMs : this.pollMs
+  }
+
+  private get pauseMs(): number {
+    const untilCommit = this.committedAt + this.commitMs - this.deps.world.now()
+    return Math.max(MIN_PAUSE_MS, Math.min(untilCommit, this.task.wakeAt() - this.inputs.clock()))
+  }
+
+  /** Returns whether there may be more records at once. */
+  private async process(): Promise<boolean> {
+    const { client, topology } = this.deps
+    // Timers that have used up the turn must not starve the records.
+    this.turn.begin()
+    do {
+      if (this.task.hasDue || this.task.pending.isFull) return true
+      const heads = this.inputs.heads()
+      if (this.prepare !== null) for (const head of heads) await this.prepare(head)
+      const record = this.task.first(heads)
+      if (record === undefined) return this.task.hasDue
+      this.inputs.consume(record)
+      if (!client.isTracing) this.task.process(record)
+      else
+        client.trace(record, this.task.process.bind(this.task, record), { group: topology.name, requireParent: true })
+      this.counts.records++
+      this.bytes += record.value?.length ?? 0
+      this.hasProcessed = true
+      if (this.task.fanOut.isPaused) return this.finishFanOut().then(() => true)
+    } while (this.turn.step())
+    return true
+  }
+
+  private async finishFanOut(): Promise<void> {
+    for (const { fanOut } = this.task; fanOut.isPaused; fanOut.resume()) {
+      await nextTurn(this.deps.world)
+      this.turn.begin()
+    }
+    this.advance()
+  }
+
+  private async commit({ mayProcess = false } = {}): Promise<void> {
+    const { deps, task, inputs } = this
+    await this.settle({ mayProcess })
+    await this.failures.confirm()
+    this.isSettling = false
+    const { changes, times, adopting } = task.commit()
+    for (const { topic, marker } of task.takeMarkers()) this.markers.add(this.records, topic, marker)
+    const { offsets } = inputs
+    const position = JSON.stringify([offsets, adopting])
+    this.committedAt = this.deps.world.now()
+    this.hasProcessed = false
+    if (this.records.length === 0 && changes.length === 0 && position === this.committed) {
+      task.written()
+      return deps.saveState()
+    }
+    const completeAt = this.deps.world.wallMs()
+    const { records } = this
+    this.records = []
+    this.bytes = 0
+    const progress = { ...this.progress, offsets, times, adopting }
+    const sent = await deps.outputs.commit({
+      records,
+      changes: this.commitRecords.ofChanges(changes, this.wallClock),
+      offsets: offsetsToCommit(deps.subTopology, progress, completeAt),
+    })
+    const byTopic = Object.fromEntries(offsets.map(({ topic, offset }) => [topic, offset]))
+    const changelogs = this.commitRecords.changelogPositions(sent)
+    await deps.state.write(changes, { offsets: byTopic, changelogs, completeAt })
+    task.written()
+    this.written.committed()
+    this.committed = position
+    // On a busy cluster a commit takes long. Then there is still time for records until the next one.
+    this.committedAt = this.deps.world.now()
+    this.counts.commits++
+    this.purge(offsets)
+    await deps.saveState()
+  }
+
+  /** Resolves when no row is in an asynchronous step. The clock advances until then, because calls can time out. */
+  private async settle({ mayProcess }: { readonly mayProcess: boolean }): Promise<void> {
+    const { pending } = this.task
+    const wait = new CommitWait(this.deps, this.task)
+    const hasWaited = !pending.isSettled
+    while (!pending.isSettled) {
+      wait.check()
+      this.isSettling = !(mayProcess && wait.admitsRecords(this.inputs.now) && !this.isLarge)
+      this.advance()
+      if (this.isSettling) pending.drain()
+      const isBusy = !this.isSettling && (await this.process())
+      await this.pause({ isBusy, ms: CLOCK_MS })
+    }
+    // The wait may have consumed the notice of a record.
+    if (hasWaited) this.inputs.changed()
+    await pending.settled()
+  }
+
+  /** Purges a repartition topic up to the committed offsets. It has no other consumers, and retains its records until they are deleted. */
+  private purge(committed: readonly InputPosition[]): void {
+    if (this.deps.world.now() - this.purgedAt < PURGE_MS) return
+    this.purgedAt = this.deps.world.now()
+    const { client, subTopology, settings } = this.deps
+    const topics = new Set(subTopology.sources.flatMap(({ role, topic }) => (role === 'repartition' ? [topic] : [])))
+    const deletions = committed
+      .filter(({ topic }) => topics.has(topic))
+      .map(({ topic, partition, offset }) => ({ topic, partition, before: offset }))
+    if (deletions.length > 0)
+      client.admin
+        .deleteRecordsOf(deletions)
+        .catch((error: unknown) => settings.log.warn({ error }, 'cannot purge processed records'))
+  }
+
+  private host(): TaskHost {
+    const { state, global } = this.deps
+    return {
+      read: (store, key) => state.get(store, key),
+      keys: (store, range) => state.keys(store, range),
+      global,
+      send: (record) => this.send(record),
+      limits: (topic) => this.written.limits(topic),
+      now: () => this.inputs.now,
+      answered: () => this.inputs.changed(),
+      mustPause: () => !this.turn.step() || this.task.pending.isFull,
+      isTurnOver: () => !this.turn.step(),
+      holdsTimers: () => this.isSettling || this.task.pending.isFull,
+      warn: (message) => this.deps.settings.log.warn({ task: this.task.id }, message),
+      failed: (error) => {
+        this.failures.handle(error)
+        this.counts.failedRecords++
+      },
+    }
+  }
+
+  private send(record: OutputRecord): void {
+    this.records.push(this.commitRecords.ofResult(record))
+    this.bytes += record.value?.length ?? 0
+  }
+}

@@ -1,0 +1,289 @@
+import { ErrorCode, exponentialBackoff, isRetriable } from '@millrace/base'
+import { BatchError, findAuthorizationError, KafkaError, SendAllError, type WorkGroup } from '@millrace/client'
+import { type SubTopology, taskId } from '../../graph/topology.ts'
+import type { InputWatch } from '../input/input-watch.ts'
+import { AtLeastOnce, type Commit, ExactlyOnce, type Outputs } from '../commit/outputs.ts'
+import { startOffsetsById } from '../resume/changelog-start-offsets.ts'
+import { checkNoTransaction, checkSameTopics, type TaskScope } from '../input/logs.ts'
+import { lostTombstones, uncheckedTopics } from '../state/lost-tombstones.ts'
+import { processedRecord } from '../resume/processed-offsets.ts'
+import { offsetsToCommit } from '../resume/progress.ts'
+import { isComplete, restore } from '../state/restore.ts'
+import { decideResumption, type Resumption } from '../resume/resume.ts'
+import { readResumeFacts } from '../resume/resume-facts.ts'
+import { seedTables } from '../state/seed.ts'
+import type { State } from '../state/state.ts'
+import type { Versions } from '../versions/stored-topology.ts'
+import { TaskLoop, type TaskDeps } from './task-loop.ts'
+import { openTaskState, type TaskState } from '../state/task-state.ts'
+import { checkTask } from '../versions/task-version.ts'
+import { restoreLogger } from '../worker-log.ts'
+import { writtenBy, WrittenTopics } from '../commit/written-topics.ts'
+import { sleep } from '../world.ts'
+
+/** A task of this worker. */
+export interface TaskStatus {
+  /** The first topic that it reads, and the partition: `orders-3`. */
+  readonly id: string
+  readonly state: 'starting' | 'restoring' | 'running'
+  /** How many changelog records are left to restore before it runs. */
+  readonly recordsToRestore: number
+  /** The error that made the task restart, until it is running again. */
+  readonly error: Error | null
+}
+
+export interface RunnerDeps extends TaskDeps, Versions, TaskScope {
+  readonly group: WorkGroup
+  readonly watch: InputWatch
+  /** Resolves when nothing else in this process uses the state of the task. */
+  readonly ready: Promise<void>
+  /** Resolves when the global tables are loaded and no task of another version can read the same partitions, or when the signal is aborted. */
+  readonly turn: (signal: AbortSignal) => Promise<void>
+  /** Called on a fatal error. */
+  readonly failed: (error: Error) => void
+}
+
+const PAUSE_MS = { first: 100, max: 5_000 }
+/** A restore of the cluster takes longer, so a check of this age is good enough for a commit. */
+const CHECKED_MS = 1_000
+
+/** The backoff before the next attempt, by the number of failures before the last one. */
+export function backoffMs(failures: number): number {
+  return exponentialBackoff(PAUSE_MS, failures)
+}
+
+/** Keeps a task running while this worker owns it. After a retriable error it restarts from the last commit. */
+export class TaskRunner {
+  status: TaskStatus
+  readonly subTopology: SubTopology
+  /** While the task runs. */
+  running: { readonly state: State; readonly loop: TaskLoop } | null = null
+  /** How many changes the state has applied. */
+  private lastChanges = 0
+  private state: State | null = null
+  private readonly deps: RunnerDeps
+  private readonly written: WrittenTopics
+  private readonly ending = new AbortController()
+  private dropping = new AbortController()
+  private restarting = new AbortController()
+  private attempting: Promise<void> = Promise.resolve()
+  private readonly ended: Promise<void>
+
+  constructor(deps: RunnerDeps) {
+    const { topology, subTopology, partition, settings } = deps
+    this.deps = deps
+    this.subTopology = subTopology
+    this.written = new WrittenTopics(deps, writtenBy(subTopology, topology.name, settings), settings.log)
+    const id = taskId(subTopology, partition)
+    this.status = { id, state: 'starting', recordsToRestore: 0, error: null }
+    this.ended = this.run()
+  }
+
+  get id(): string {
+    return this.status.id
+  }
+
+  get changes(): number {
+    return this.state?.changes ?? this.lastChanges
+  }
+
+  /** Commits what was processed, and stops. Never rejects. */
+  stop(): Promise<void> {
+    this.ending.abort()
+    return this.ended
+  }
+
+  /** Stops without a commit, because another worker may already own the task. */
+  drop(): Promise<void> {
+    this.dropping.abort()
+    return this.stop()
+  }
+
+  /** Restarts with the worker's current metadata. Resolves when the task has stopped processing records. Never rejects. */
+  async restart({ commit = true } = {}): Promise<void> {
+    if (!commit) this.dropping.abort()
+    this.restarting.abort()
+    if (this.running !== null) await this.attempting.catch(() => undefined)
+  }
+
+  private async run(): Promise<void> {
+    const { signal } = this.ending
+    const { log } = this.deps.settings
+    const { id } = this.status
+    await this.deps.ready
+    for (let failures = 0; !signal.aborted; failures++)
+      try {
+        await (this.attempting = this.attempt())
+      } catch (thrown) {
+        const denial = findAuthorizationError(thrown)
+        const error = denial ?? (thrown as Error)
+        if (signal.aborted)
+          return log[denial === null ? 'info' : 'warn']({ task: id, error }, 'task stopped without a commit')
+        if (await this.isFatal(error)) return this.deps.failed(error)
+        log.warn({ task: id, error }, 'restarting task')
+        // A task that the registry denies reaches the state `running` in each attempt.
+        if (this.status.state === 'running' && denial === null) failures = 0
+        this.status = { id, state: 'starting', recordsToRestore: 0, error }
+        await sleep(this.deps.world, backoffMs(failures), signal)
+      }
+  }
+
+  private async isFatal(error: Error): Promise<boolean> {
+    if ((await this.written.learnFrom(error)) || isTransient(error)) return false
+    // A restored cluster may know neither the producer nor the topics of the task.
+    await this.deps.watch.look()
+    return !this.dropping.signal.aborted && !this.deps.watch.isClusterEmpty
+  }
+
+  private async attempt(): Promise<void> {
+    const { settings, topology, client, watch } = this.deps
+    const { id } = this.status
+    this.restarting = new AbortController()
+    this.dropping = new AbortController()
+    await watch.verify()
+    await this.deps.turn(this.ending.signal)
+    if (this.restarting.signal.aborted) return
+    await this.written.read()
+    // Another worker may own the task by now, and must not be fenced.
+    this.ending.signal.throwIfAborted()
+    const batching = { maxBatchBytes: this.written.maxBatchBytes }
+    const outputs =
+      settings.guarantee === 'exactlyOnce'
+        ? new ExactlyOnce(client, topology.name, id, batching)
+        : new AtLeastOnce({ ...this.deps, dropped: this.dropping.signal }, batching)
+    try {
+      // Fence first, so that no other worker changes what is read next.
+      await outputs.begin()
+      await using opened = await openTaskState({ ...this.deps, id, signal: this.ending.signal })
+      this.state = opened.state
+      await this.runWith(opened, outputs, batching.maxBatchBytes)
+    } finally {
+      this.lastChanges = this.changes
+      this.state = null
+      this.running = null
+      if (this.restarting.signal.aborted) this.status = { ...this.status, state: 'starting' }
+      await outputs.close()
+    }
+  }
+
+  /** Adds the processed offsets to each commit, after its changes. What was computed before a restore of the cluster is not committed after it. */
+  private withProcessedOffsets(outputs: Outputs, { states, topicIds }: Resumption): Pick<Outputs, 'commit'> {
+    const { world, client, topology, watch } = this.deps
+    const check: Commit['check'] = (sent) => checkSameTopics(client, topicIds, sent)
+    const commit: Outputs['commit'] = async ({ records, changes, offsets }) => {
+      await watch.verify(CHECKED_MS)
+      this.dropping.signal.throwIfAborted()
+      const copies = states === null ? [] : offsets.map((one) => ({ ...one, states: states.get(one.topic) ?? [] }))
+      const last = copies.map((copy) => processedRecord(topology.name, copy, world.wallMs()))
+      return outputs.commit({ records, changes: [...changes, last], offsets, check })
+    }
+    return { commit }
+  }
+
+  private async fence(task: string): Promise<void> {
+    const { client, topology, settings } = this.deps
+    if (settings.guarantee !== 'exactlyOnce') return
+    const outputs = new ExactlyOnce(client, topology.name, task)
+    try {
+      await outputs.begin()
+    } finally {
+      await outputs.close()
+    }
+  }
+
+  private async runWith({ state, snapshots }: TaskState, given: Outputs, batchBytes: number): Promise<void> {
+    const { world, client, topology, subTopology, partition, settings, version, history } = this.deps
+    const { signal } = this.ending
+    const { log, onOutOfRange } = settings
+    const isTransactional = settings.guarantee === 'exactlyOnce'
+    const task = { world, client, topology, subTopology, partition, state }
+    const { gracePeriods, committed } = await checkTask(this.deps, (other) => this.fence(other))
+    const { position } = state
+    const facts = await readResumeFacts(client, { ...task, committed, position, since: history.since, onOutOfRange })
+    if (!isTransactional) checkNoTransaction(task, facts.logs)
+    const decided = decideResumption(facts)
+    const found = { ...decided, version, unchecked: await uncheckedTopics({ ...task, progress: decided }) }
+    const outputs = this.withProcessedOffsets(given, found)
+    const offsets = new Map(found.offsets.map(({ topic, offset }) => [topic, offset]))
+    const restoreContext = { ...task, logs: facts.logs, isTransactional, offsets, storeStarts: found.storeStarts }
+    const logProgress = restoreLogger({ world, log }, this.status.id, 'records')
+    await restore({
+      ...restoreContext,
+      signal,
+      progress: (recordsToRestore) => {
+        this.status = { ...this.status, state: 'restoring', recordsToRestore }
+        logProgress(recordsToRestore)
+      },
+    })
+    const storeStarts = await seedTables({ ...restoreContext, outputs, progress: found, signal })
+    const progress = { ...found, startOffsets: startOffsetsById(subTopology, storeStarts) }
+    // Without transactions, the first changes can be written without offsets. That must not look like a group whose offsets have expired.
+    // And if they have expired, the next owner of the task must not depend on this disk. Nor must the next version, which may read only a new input.
+    const mustCommit = (!isTransactional && found.states !== null) || found.offsets.some(({ offset }) => offset > 0)
+    if (mustCommit && found.isCommitMissing === true)
+      await outputs.commit({
+        records: [],
+        changes: [],
+        offsets: offsetsToCommit(subTopology, progress, world.wallMs()),
+      })
+    void snapshots?.begin()
+    const hasAll = (): Promise<boolean> => isComplete({ ...restoreContext, storeStarts })
+    const saveState = async (): Promise<void> => {
+      if (snapshots?.isDue === true && !signal.aborted) await snapshots.take(state, hasAll)
+      // A producer keeps the batch size with which it was created.
+      if (this.written.maxBatchBytes > batchBytes) this.restarting.abort()
+    }
+    const ending = AbortSignal.any([signal, this.restarting.signal])
+    const dropped = this.dropping.signal
+    using loop = await TaskLoop.create({
+      ...this.deps,
+      written: this.written,
+      gracePeriods,
+      state,
+      saveState,
+      outputs,
+      progress,
+      ending,
+      dropped,
+    })
+    this.status = { id: this.status.id, state: 'running', recordsToRestore: 0, error: null }
+    this.running = { state, loop }
+    const isChecked = await loop.add(lostTombstones({ ...task, progress }))
+    // Up to here, a recreated topic must be detected again after a crash.
+    if (isChecked) await state.write([], { topicIds: found.topicIds, offsets: Object.fromEntries(offsets) })
+    await loop.run()
+  }
+}
+
+/** Errors after which the task can resume from the last commit: another worker has owned it for a while, or the group or the topic has changed. */
+const TRANSIENT_ERRORS: ReadonlySet<number> = new Set([
+  ErrorCode.PRODUCER_FENCED,
+  ErrorCode.INVALID_PRODUCER_EPOCH,
+  ErrorCode.ILLEGAL_GENERATION,
+  ErrorCode.UNKNOWN_MEMBER_ID,
+  ErrorCode.REBALANCE_IN_PROGRESS,
+  ErrorCode.GROUP_ID_NOT_FOUND,
+  ErrorCode.OFFSET_OUT_OF_RANGE,
+  // The worker has found all topics at its start, so this one was deleted and may be undeleted.
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.UNKNOWN_TOPIC_ID,
+])
+
+/** The error of the other records of an aborted transaction, for example because one was not acknowledged in time. */
+const AFTER_THE_END: ReadonlySet<number> = new Set([
+  ErrorCode.TRANSACTION_ABORTABLE,
+  ErrorCode.INVALID_TXN_STATE,
+  ErrorCode.INVALID_PRODUCER_ID_MAPPING,
+  ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
+  ErrorCode.UNKNOWN_PRODUCER_ID,
+])
+
+function isTransient(error: Error & { readonly maybeCommitted?: boolean }): boolean {
+  if (isRetriable(error) || error.maybeCommitted === true) return true
+  if (error instanceof SendAllError || error instanceof BatchError)
+    return error.outcomes.every(
+      (one) =>
+        !(one instanceof Error) || isTransient(one) || (one instanceof KafkaError && AFTER_THE_END.has(one.code)),
+    )
+  return error instanceof KafkaError && TRANSIENT_ERRORS.has(error.code)
+}

@@ -1,0 +1,96 @@
+import { MillraceError } from '@millrace/base'
+import type { Client } from '@millrace/client'
+import type { Description } from '../../graph/describe.ts'
+import { compareTopologies, differenceAsText, topologyFingerprint } from '../../graph/difference.ts'
+import { versionNumber } from '../../graph/history.ts'
+import { buildOutline } from '../../graph/outline.ts'
+import type { Incompatibility } from '../../graph/incompatibilities.ts'
+import type { Topology } from '../../graph/topology.ts'
+import { openClient } from '../connection.ts'
+import { type CheckOptions, checkSettings } from '../options.ts'
+import { PROCESS } from '../process-world.ts'
+import {
+  checkNames,
+  type Comparison,
+  compareWithStored,
+  startupIncompatibilities,
+  buildSuccessor,
+} from './stored-topology.ts'
+import { checkTopics } from '../topics.ts'
+import { WarningLog } from '../worker-log.ts'
+
+/** What would happen if a version of an application replaced the one that a cluster has stored. */
+export interface VersionCheck {
+  readonly application: string
+  /**
+   * - `go-on`: all stateful steps are unchanged.
+   * - `migrate`: it starts, with `changes`.
+   * - `refuse`: it does not start, because of `refusals`.
+   */
+  readonly outcome: 'go-on' | 'migrate' | 'refuse'
+  /** The number of the version that was started last; null if the application has never run. */
+  readonly storedVersion: number | null
+  /** One sentence for each step that is added, changed or dropped, and one if the inputs are divided into different tasks. */
+  readonly changes: readonly string[]
+  readonly refusals: readonly Incompatibility[]
+}
+
+/**
+ * Compares a result of `app.describe('json')` with the version that has run on a cluster, as `app.run` does. It is read-only. Rejects if the cluster does not
+ * respond, or a permission is missing.
+ */
+export async function checkVersion(
+  client: Client,
+  program: Description,
+  { dropState = [] }: Pick<CheckOptions, 'dropState'> = {},
+): Promise<VersionCheck> {
+  const topology = buildOutline(program)
+  const comparison = await compareWithStored(client, topology)
+  const { stored } = comparison
+  const ofSteps = await startupIncompatibilities(client, comparison, dropState)
+  const refusals = ofSteps.length > 0 ? ofSteps : await topicIncompatibilities(client, topology)
+  const changes = refusals.length > 0 ? [] : await describeChanges(client, comparison)
+  return {
+    application: program.application,
+    outcome: refusals.length > 0 ? 'refuse' : changes.length > 0 ? 'migrate' : 'go-on',
+    storedVersion: stored === null ? null : versionNumber(stored),
+    changes,
+    refusals,
+  }
+}
+
+/** See `app.check`. */
+export async function checkApp(program: Description, options: CheckOptions): Promise<VersionCheck> {
+  const { connection, dropState } = checkSettings(options)
+  const { client, release } = openClient(connection, program.application)
+  try {
+    return await checkVersion(client, program, { dropState })
+  } finally {
+    await release()
+  }
+}
+
+async function topicIncompatibilities(client: Client, topology: Topology): Promise<Incompatibility[]> {
+  try {
+    await checkNames(client, topology, new WarningLog(PROCESS, topology.name))
+    await checkTopics(client, topology)
+    return []
+  } catch (error) {
+    if (!(error instanceof MillraceError && error.code === 'CONFIG_INVALID')) throw error
+    return [{ step: null, why: error.message, fix: error.fix ?? '' }]
+  }
+}
+
+async function describeChanges(client: Client, comparison: Comparison): Promise<string[]> {
+  const { stored, description } = comparison
+  if (stored === null || topologyFingerprint(stored.description) === topologyFingerprint(description)) return []
+  const next = await buildSuccessor(client, comparison)
+  const difference = compareTopologies(stored.description, description)
+  const added = difference.added.filter((step) => next.history.since[step] === versionNumber(next))
+  const lines = differenceAsText({ ...difference, added }).split('\n')
+  for (const step of difference.added)
+    if (!added.includes(step)) lines.push(`${step} was added again, and resumes with its state`)
+  if (next.history.sharesTasksFrom === versionNumber(next))
+    lines.push('the inputs are divided into different tasks, so all of them move to the new version at once')
+  return lines.filter((line) => line !== '')
+}

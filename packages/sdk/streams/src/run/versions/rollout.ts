@@ -1,0 +1,90 @@
+import { EventEmitter, once } from 'node:events'
+import type { Logger } from '@millrace/base'
+import { subTopologyName } from '../../graph/topology.ts'
+import type { Member, RolloutData } from '../assignment/placement.ts'
+import type { Versions } from './stored-topology.ts'
+import { type PartitionCounts, countTasks } from '../topics.ts'
+
+export interface RolloutDeps extends Versions {
+  readonly counts: PartitionCounts
+  readonly log: Logger
+  /** Includes tasks that are stopping. */
+  readonly hasTasks: () => boolean
+  /** Notifies the group that `works` has changed. */
+  readonly share: () => void
+  /** Lets all tasks commit, and wait for their `awaitTurn` again. */
+  readonly pause: () => void
+}
+
+/**
+ * Keeps tasks from running beside those of a version that assigns the same topics to other tasks: both would process the same records, without fencing.
+ *
+ * The old workers continue until a new one is assigned a task. Then they all yield their tasks, and the new ones wait for that. When the last new worker
+ * has stopped, the old ones take the tasks back.
+ */
+export class Rollout {
+  private readonly deps: RolloutDeps
+  private readonly changes = new EventEmitter().setMaxListeners(0)
+  /** The worker of the newest version to which this one yields. */
+  private successor: Member | undefined
+  /** The workers of older versions with other tasks, until they have yielded. */
+  private predecessors: readonly Member[] = []
+  private isWaiting = false
+
+  constructor(deps: RolloutDeps) {
+    this.deps = deps
+  }
+
+  /** The sub-topologies whose tasks this worker accepts. */
+  get works(): string[] {
+    return this.successor === undefined ? Object.keys(this.tasksOf) : []
+  }
+
+  data(): RolloutData {
+    const { history, hasTasks } = this.deps
+    const hasYielded = this.successor !== undefined && !hasTasks()
+    return { sharesTasksFrom: history.sharesTasksFrom, tasksOf: this.tasksOf, hasYielded }
+  }
+
+  /**
+   * For the group leader. Sub-topologies that only a newer version has get their tasks when one of its workers leads, or when this one has yielded. Those of
+   * an older version keep theirs until it has yielded, or their topics would not be read.
+   */
+  taskCount(work: string): number {
+    const versions = [this.successor?.tasksOf ?? this.tasksOf, ...this.predecessors.map((one) => one.tasksOf)]
+    return versions.find((counts) => counts?.[work] !== undefined)?.[work] ?? 0
+  }
+
+  /** The group has assigned the tasks, and none of them has been started yet. */
+  assigned(members: readonly Member[]): void {
+    const { version, history, log, share, pause } = this.deps
+    const [before, wasWaiting] = [this.successor, this.isWaiting]
+    const newer = members
+      .filter(({ sharesTasksFrom = 0 }) => sharesTasksFrom > version)
+      .toSorted((a, b) => b.version - a.version)
+    this.successor = before !== undefined || newer.some(({ tasks }) => tasks.length > 0) ? newer[0] : undefined
+    this.predecessors = members.filter((one) => one.version < history.sharesTasksFrom && one.hasYielded !== true)
+    this.isWaiting = this.successor !== undefined || this.predecessors.length > 0
+    if (this.isWaiting && !wasWaiting) {
+      log.info(
+        { version },
+        'workers of another version have different tasks for the same topics, so the tasks of this one wait',
+      )
+      pause()
+    }
+    if (before?.version !== this.successor?.version) share()
+    this.changes.emit('change')
+  }
+
+  /** Resolves when the tasks of this worker may run, or when the signal is aborted. */
+  async awaitTurn(signal: AbortSignal): Promise<void> {
+    while (this.isWaiting && !signal.aborted) await once(this.changes, 'change', { signal }).catch(() => undefined)
+  }
+
+  private get tasksOf(): Record<string, number> {
+    const { topology, counts } = this.deps
+    return Object.fromEntries(
+      topology.parts.map((subTopology) => [subTopologyName(subTopology), countTasks(subTopology, counts)]),
+    )
+  }
+}

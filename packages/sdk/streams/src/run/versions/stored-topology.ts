@@ -1,0 +1,318 @@
+import { type Logger, MillraceError, restoreCount } from '@millrace/base'
+import { AuthorizationError, type Client } from '@millrace/client'
+import { describe, type Description } from '../../graph/describe.ts'
+import { compareTopologies, differenceAsText } from '../../graph/difference.ts'
+import {
+  findEarlierVersion,
+  type History,
+  historyUntil,
+  nextVersion,
+  NO_HISTORY,
+  type StoredVersion,
+  versionNumber,
+  withGracePeriods,
+  withNames,
+} from '../../graph/history.ts'
+import { topicsReadBy } from '../../graph/lineage.ts'
+import {
+  abandonedTopics,
+  type Incompatibility,
+  findIncompatibilities,
+  incompatibleError,
+} from '../../graph/incompatibilities.ts'
+import type { Topology } from '../../graph/topology.ts'
+import { readMarker } from '../../task/event-time.ts'
+import { withSortedKeys } from '../../task/sorted-keys.ts'
+import { findMovedKeys } from './moved-keys.ts'
+import { findLastActiveVersion, readCommitMetadata, wasSetManually } from '../resume/offset-metadata.ts'
+import { createTopics, findTopics } from '../topics.ts'
+
+const KEY = 'topology'
+const SUFFIX = '-topology'
+/** In a header, because earlier versions of this library treat a description with unknown fields as a different topology. */
+const HISTORY = 'millrace-history'
+
+/** What a worker must know of the other versions of its application. */
+export interface Versions {
+  /** The topology, with the names that its sub-topologies had before. */
+  readonly topology: Topology
+  /** Workers of the highest version get the tasks. */
+  readonly version: number
+  readonly history: History
+}
+
+export interface StartOptions {
+  readonly dropState: readonly string[]
+  readonly log: Logger
+  /** Called when the version may start. If it rejects, the version is not stored. */
+  readonly prepare?: () => Promise<void>
+}
+
+/** A topology, paired with the stored one. */
+export interface Comparison {
+  readonly stored: StoredVersion | null
+  /** The topology, with what it inherits. */
+  readonly topology: Topology
+  readonly description: Description
+  readonly isSame: boolean
+}
+
+/**
+ * Compares the topology with the one that wrote the state, which is stored in a topic because other workers may have the state. Rejects if they are
+ * incompatible, and stores it otherwise. A worker of an earlier version can restart while others run: each of its tasks then decides.
+ */
+export async function checkTopology(client: Client, given: Topology, options: StartOptions): Promise<Versions> {
+  const { dropState, log, prepare } = options
+  const comparison = await compareWithStored(client, given)
+  const { stored, topology, description, isSame } = comparison
+  const own = await knownVersion(client, comparison, dropState)
+  if (stored !== null && own !== undefined) {
+    if (!isSame)
+      log.info(
+        { version: own, newest: versionNumber(stored) },
+        'a newer version of the application is running, and keeps its tasks',
+      )
+    else await addKeyFormats(client, stored, description)
+    await prepare?.()
+    return { topology, version: own, history: historyUntil(own, stored.history) }
+  }
+  const refusals = await startupIncompatibilities(client, comparison, dropState)
+  if (refusals.length > 0) throw incompatibleError(`This version of ${given.name} would lose state`, refusals)
+  await prepare?.()
+  const next = await buildSuccessor(client, comparison)
+  await store(client, next)
+  const changes = stored === null ? '' : differenceAsText(compareTopologies(stored.description, description))
+  log.info({ version: versionNumber(next), changes }, 'starting a new version of the application')
+  return { topology, version: versionNumber(next), history: next.history }
+}
+
+/** Earlier releases do not store the key formats, with which the next version must be compared. */
+async function addKeyFormats(client: Client, stored: StoredVersion, { keyFormats }: Description): Promise<void> {
+  if (keyFormats !== undefined && stored.description.keyFormats === undefined)
+    await store(client, { ...stored, description: { ...stored.description, keyFormats } })
+}
+
+/** Stores a running version again, if the cluster was restored to a point before its first start. Rejects if the restore has lost its state. */
+export async function storeAgain(client: Client, { topology, version, history }: Versions): Promise<void> {
+  const { stored, description } = await compareWithStored(client, topology)
+  const refusals = stored === null ? await lostInRestore(client, description) : []
+  if (refusals.length > 0) throw incompatibleError(`${topology.name} cannot continue`, refusals)
+  if (stored !== null && versionNumber(stored) >= version) return
+  // The history and the commits of the running workers refer to this number.
+  const next = nextVersion(description, stored, () => Infinity)
+  await store(client, { description: { ...next.description, version }, history })
+}
+
+/** For an application without a stored version. Topics that a backup does not cover come back empty with their IDs, so a task would not miss its state. */
+async function lostInRestore(client: Client, { application, internalTopics }: Description): Promise<Incompatibility[]> {
+  const [topic] = await findTopics(client, [`${application}${SUFFIX}`])
+  if (topic === undefined || restoreCount(topic) === 0 || internalTopics.length === 0) return []
+  if ((await client.admin.groups.offsets(application)).every(({ offset }) => offset === 0)) return []
+  const why = `the cluster was restored without the records of its internal topics, but the group ${application} still has offsets`
+  const fix = `To start over, delete the group and all internal topics. To continue without the lost state, delete only the topic ${topic.name}.`
+  return [{ step: null, why, fix }]
+}
+
+/** The number of a version that does not replace the stored one. An earlier version replaces it if no worker runs, or if it drops the state of a newer step. */
+async function knownVersion(
+  client: Client,
+  { stored, description, isSame }: Comparison,
+  dropState: readonly string[],
+): Promise<number | undefined> {
+  if (stored === null) return undefined
+  if (isSame) return versionNumber(stored)
+  const own = findEarlierVersion(description, stored)
+  const goesBack = compareTopologies(stored.description, description).losesState.some(({ step }) =>
+    dropState.includes(step),
+  )
+  return own !== undefined && !goesBack && (await isRunning(client, description.application)) ? own : undefined
+}
+
+export async function compareWithStored(client: Client, given: Topology): Promise<Comparison> {
+  const stored = await storedVersion(client, given.name)
+  const before = stored?.description
+  const isSorted = before === undefined || before.hasSortedKeys === true
+  const topology = withNames(isSorted ? withSortedKeys(given, before) : given, before)
+  const description = withGracePeriods(describe(topology), before)
+  const isSame =
+    JSON.stringify(before?.parts) === JSON.stringify(description.parts) &&
+    compareTopologies(before ?? description, description).losesState.length === 0
+  if (before !== undefined && !isSame) await checkOffsetsVisible(client, before)
+  return { stored, topology, description, isSame }
+}
+
+/**
+ * The committed offsets record which state belongs to which step, and brokers omit those of topics that the user may not see. A new version needs them
+ * also for the inputs that it no longer reads.
+ */
+async function checkOffsetsVisible(client: Client, { parts, internalTopics }: Description): Promise<void> {
+  if (internalTopics.length === 0) return
+  const topics = parts.flatMap(({ nodes }) => topicsReadBy(nodes))
+  await findTopics(client, topics)
+}
+
+/** What is stored if the version starts. */
+export async function buildSuccessor(client: Client, { stored, description }: Comparison): Promise<StoredVersion> {
+  const offsets = stored === null ? [] : await client.admin.groups.offsets(description.application)
+  return nextVersion(description, stored, (topics) => findLastActiveVersion(offsets, topics))
+}
+
+/** Why the version cannot replace the stored one. */
+export async function startupIncompatibilities(
+  client: Client,
+  { stored, description }: Comparison,
+  dropState: readonly string[],
+): Promise<Incompatibility[]> {
+  if (stored === null) return lostInRestore(client, description)
+  const { application } = description
+  const offsets = await client.admin.groups.offsets(application)
+  const next = nextVersion(description, stored, (topics) => findLastActiveVersion(offsets, topics))
+  const commits = offsets.filter((one) => one.offset > 0 && !wasSetManually(one))
+  const refusals = findIncompatibilities(stored.description, description, dropState, {
+    isReused: (step) => Object.hasOwn(stored.history.dropped, step) && next.history.since[step] === versionNumber(next),
+    isAdopting: (topics) =>
+      commits.some((one) => topics.includes(one.topic) && readCommitMetadata(one).adopting?.length !== 0),
+  })
+  if (refusals.length === 0) refusals.push(...(await findMovedKeys(client, stored.description, description)))
+  if (refusals.length > 0) return refusals
+  const topics = abandonedTopics(stored.description, description)
+  const mayGetMore = topics.length > 0 && (await isRunning(client, application))
+  return findUndrainedTopics(client, application, { topics, dropState, mayGetMore })
+}
+
+/** A refusal for each of these internal topics that has records left, or may get more. */
+export async function findUndrainedTopics(
+  client: Client,
+  application: string,
+  options: { readonly topics: readonly string[]; readonly dropState: readonly string[]; readonly mayGetMore: boolean },
+): Promise<Incompatibility[]> {
+  const { topics, dropState, mayGetMore } = options
+  const refusals: Incompatibility[] = []
+  for (const topic of topics) {
+    const step = topic.slice(`${application}-`.length, -'-repartition'.length)
+    if (dropState.includes(step) || !(mayGetMore || (await hasUnread(client, application, topic)))) continue
+    refusals.push({
+      step,
+      why: `${step} loses the records that are still in ${topic}, which is no longer read`,
+      fix: `Let the version that has ${step} process them, and stop all of its workers first. To discard the records, add ${step} to dropState.`,
+    })
+  }
+  return refusals
+}
+
+async function hasUnread(client: Client, group: string, topic: string): Promise<boolean> {
+  const [found] = await findTopics(client, [topic])
+  if (found === undefined) return false
+  const committed = (await client.admin.groups.offsets(group)).filter((one) => one.topic === topic)
+  const assign = found.partitions.map((_, partition) => {
+    const offset = committed.find((one) => one.partition === partition)?.offset
+    return { topic, partition, ...(offset === undefined ? {} : { from: { offset } }) }
+  })
+  for await (const { headers } of client.consumer({ assign, until: 'end' }))
+    if (readMarker(headers) === null) return true
+  return false
+}
+
+/**
+ * Rejects if another application has an internal topic or a transactional id of this one: `shop` with the state `eu-totals` has the same as `shop-eu` with `totals`.
+ * Transactional IDs are compared only at the first start. Two applications that already run with the same ones might not use them, as with `atLeastOnce`.
+ */
+export async function checkNames(client: Client, topology: Topology, log: Logger): Promise<void> {
+  const topics = (await client.admin.listTopics()).map(({ name }) => name)
+  const isNew = !topics.includes(`${topology.name}${SUFFIX}`)
+  const own = new Set(reservedNames(describe(topology), isNew))
+  if (isNew) await checkHiddenOwner(client, topology, log)
+  for (const topic of topics) {
+    const other = topic.slice(0, -SUFFIX.length)
+    const canClash = topic === `${other}${SUFFIX}` && [...own].some((name) => name.startsWith(`${other}-`))
+    if (!canClash || other === topology.name) continue
+    const stored = await readTopic(client, topic).catch((error: unknown) => {
+      // A topic without JSON belongs to something else.
+      if (!(error instanceof SyntaxError))
+        log.warn({ error }, `cannot check whether ${other} uses the same internal topics`)
+      return null
+    })
+    const found = stored?.description
+    const shared = found?.application === other ? reservedNames(found, isNew).find((name) => own.has(name)) : undefined
+    if (shared === undefined) continue
+    throw new MillraceError(
+      'CONFIG_INVALID',
+      `The applications ${topology.name} and ${other} would both use ${shared}, and destroy the state or stop the tasks of each other.`,
+      {
+        fix: `Rename a step of ${topology.name}, or the application. If ${other} is no longer in use, delete the topic ${topic}.`,
+      },
+    )
+  }
+}
+
+/**
+ * At its first start, `shop-eu` can find internal topics that belong to `shop`, whose topology it may not see. Rejects if they have records. Empty ones
+ * may have been created by an administrator, or by another worker that starts at the same time.
+ */
+async function checkHiddenOwner(client: Client, topology: Topology, log: Logger): Promise<void> {
+  const { name } = topology
+  const owners = Array.from(name.matchAll(/(?<=.)-/g), ({ index }) => `${name.slice(0, index)}${SUFFIX}`)
+  if (owners.length === 0) return
+  const existing = await findTopics(client, reservedNames(describe(topology), false))
+  if (existing.length === 0) return
+  try {
+    await findTopics(client, owners)
+  } catch (error) {
+    if (!(error instanceof AuthorizationError)) throw error
+    const denial = error.needing('read')
+    const partitions = existing.flatMap(({ name: topic, partitions }) =>
+      partitions.map((_, partition) => ({ topic, partition })),
+    )
+    const ends = await client.admin.partitionOffsets(partitions, 'latest')
+    // Another worker stores the topology before it writes any record.
+    if ((await findTopics(client, [`${name}${SUFFIX}`])).length > 0) return
+    const used = partitions.find((_, at) => ends[at] !== 0)
+    if (used === undefined)
+      return log.warn(
+        { error: denial },
+        'cannot check whether the existing internal topics belong to another application',
+      )
+    throw new MillraceError(
+      'CONFIG_INVALID',
+      `${name} has never run, but its internal topic ${used.topic} has records, which may belong to another application. The check failed: ${denial.message}`,
+      { fix: `Rename a step of ${name}, or the application. If no application uses ${used.topic}, delete it.` },
+    )
+  }
+}
+
+/** The internal topics, and the prefixes of the tasks' transactional IDs. */
+function reservedNames({ application, parts, internalTopics }: Description, hasIds: boolean): string[] {
+  const ids = parts.map(({ name, nodes }) => name ?? topicsReadBy(nodes)[0])
+  return [...internalTopics.map(({ name }) => name), ...(hasIds ? ids.map((id) => `${application}-${id}`) : [])]
+}
+
+async function isRunning(client: Client, group: string): Promise<boolean> {
+  const [found] = await client.admin.groups.describe([group])
+  return found !== undefined && found.members.length > 0
+}
+
+/** Null before the first start of the application. */
+export async function storedVersion(client: Client, application: string): Promise<StoredVersion | null> {
+  const topic = `${application}${SUFFIX}`
+  return (await findTopics(client, [topic])).length > 0 ? readTopic(client, topic) : null
+}
+
+async function readTopic(client: Client, topic: string): Promise<StoredVersion | null> {
+  const parse = (bytes: Uint8Array): unknown => JSON.parse(Buffer.from(bytes).toString())
+  let last: StoredVersion | null = null
+  for await (const { value, headers } of client.consumer({ assign: [{ topic }], until: 'end' })) {
+    const history = headers.find(({ key }) => key === HISTORY)?.value
+    if (value !== null)
+      last = { description: parse(value) as Description, history: history ? (parse(history) as History) : NO_HISTORY }
+  }
+  return last
+}
+
+async function store(client: Client, { description, history }: StoredVersion): Promise<void> {
+  const topic = `${description.application}${SUFFIX}`
+  if ((await findTopics(client, [topic])).length === 0)
+    await createTopics(client, [{ name: topic, partitions: 1, configs: { 'cleanup.policy': 'compact' } }])
+  await using producer = client.producer({ lingerMs: 0, injectTraceContext: false })
+  const headers = [{ key: HISTORY, value: Buffer.from(JSON.stringify(history)) }]
+  await producer.send({ topic, key: KEY, value: JSON.stringify(description), headers })
+}

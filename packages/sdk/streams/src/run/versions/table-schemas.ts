@@ -1,0 +1,75 @@
+// The state has decoded values. They lack the fields that an earlier reader schema has skipped, which only the topic has.
+import { isDeepStrictEqual } from 'node:util'
+import type { Client } from '@millrace/client'
+import { changelogTopic, type SubTopology, tableSource, type Topology } from '../../graph/topology.ts'
+import { orNothing } from '../../steps/tables.ts'
+import { preparation, readRow } from '../../task/source.ts'
+import type { Store } from '../../task/store.ts'
+import type { InputPosition } from '../input/input.ts'
+import { checkReached } from '../state/restore.ts'
+
+/** The IDs of the reader schemas with which tables read a topic, by topic. */
+export type TableSchemas = Readonly<Record<string, string | undefined>>
+
+export function tableSchemas({ sources }: SubTopology): TableSchemas {
+  const tables = sources.filter(({ role, value }) => (role === 'table' || role === 'global') && value.readerSchema)
+  return Object.fromEntries(
+    Array.from(
+      Map.groupBy(tables, ({ topic }) => topic),
+      ([topic, own]) => [topic, own.map(({ value }) => value.readerSchema?.id).join()],
+    ),
+  )
+}
+
+/** Loads the schemas to which stored values are resolved. */
+export async function loadReaderSchemas({ name }: Topology, { sources, stores }: SubTopology): Promise<void> {
+  if (stores.length === 0) return
+  const stored = stores.map((store) => ({ topic: changelogTopic(name, store), value: store.value }))
+  const all = [...sources, ...stored]
+  for (const [at, { topic, value }] of all.entries())
+    if (all.findIndex((one) => one.value.readerSchema === value.readerSchema) === at)
+      await value.readerSchema?.load({ topic, part: 'value' })
+}
+
+export interface RereadDeps {
+  readonly client: Client
+  readonly subTopology: SubTopology
+  readonly progress: { readonly offsets: readonly InputPosition[]; readonly schemas?: TableSchemas }
+  readonly ending: AbortSignal
+}
+
+/**
+ * Decodes the rows of tables again whose reader schema has changed, from the records that their topics still have. It
+ * emits nothing, and yields after each batch, so that the task can commit.
+ */
+export async function* rereadTables(
+  { client, subTopology, progress, ending: signal }: RereadDeps,
+  storeOf: (name: string) => Store<unknown, unknown>,
+): AsyncGenerator<void> {
+  const schemas = tableSchemas(subTopology)
+  for (const { name } of subTopology.stores) {
+    const source = tableSource(subTopology, name)
+    const end = progress.offsets.find(({ topic }) => topic === source?.topic)
+    if (source === undefined || end === undefined || end.offset === 0) continue
+    const { topic, partition, offset } = end
+    if (schemas[topic] === progress.schemas?.[topic]) continue
+    const [store, prepare] = [storeOf(name), preparation([source])]
+    const consumer = client.consumer({ assign: [{ topic, partition }], until: 'end', signal })
+    let isComplete = false
+    for await (const records of consumer.batches()) {
+      for (const record of records.filter((one) => one.offset < offset && one.key !== null && one.value !== null)) {
+        await prepare?.(record)
+        const row = orNothing(() => readRow(source, record, 0)).value
+        if (row === null) continue
+        // Of several records of a key with the same timestamp, the last one wins again.
+        const { value, timestamp } = store.entry(row.key)
+        if (value !== undefined && timestamp === row.timestamp && !isDeepStrictEqual(value, row.value))
+          store.set(row.key, row.value, timestamp)
+      }
+      yield
+      isComplete = (records.at(-1)?.offset ?? -1) + 1 >= offset
+      if (isComplete) break
+    }
+    if (!isComplete) checkReached(consumer, topic, offset)
+  }
+}

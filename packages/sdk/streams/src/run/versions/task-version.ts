@@ -1,0 +1,97 @@
+import type { Client, NewOffset } from '@millrace/client'
+import { type Duration, durationMs } from '../../duration.ts'
+import { describe, type Description } from '../../graph/describe.ts'
+import { readersByTopic, type StoredVersion, versionNumber, withGracePeriods } from '../../graph/history.ts'
+import { Lineage, topicsReadBy } from '../../graph/lineage.ts'
+import {
+  abandonedTopics,
+  type Incompatibility,
+  findIncompatibilities,
+  incompatibleError,
+} from '../../graph/incompatibilities.ts'
+import { subTopologyName, readsTopic, taskId } from '../../graph/topology.ts'
+import type { GracePeriodHistory } from '../../task/task-options.ts'
+import type { TaskScope } from '../input/logs.ts'
+import { readCommitMetadata } from '../resume/offset-metadata.ts'
+import { findUndrainedTopics, storedVersion, type Versions } from './stored-topology.ts'
+
+export interface TaskVersionDeps extends Versions, TaskScope {
+  readonly client: Client
+  readonly settings: { readonly dropState: readonly string[] }
+}
+
+/** What the application versions that ran a task earlier have left behind. */
+export interface TaskVersion {
+  readonly gracePeriods: GracePeriodHistory
+  /** The offsets of the group. */
+  readonly committed: readonly NewOffset[]
+}
+
+/**
+ * A newer version may have started, and run the task, since this worker compared its topology with the stored one. Rejects if the task cannot resume
+ * from what that version has committed. `fence` aborts the transaction that the worker of another task has left open.
+ */
+export async function checkTask(deps: TaskVersionDeps, fence: (task: string) => Promise<void>): Promise<TaskVersion> {
+  const { client, topology, subTopology, partition, version } = deps
+  const own = describe(topology)
+  const committed = await client.admin.groups.offsets(topology.name)
+  const last = lastCommittedVersion(deps, committed)
+  const hasLate = subTopology.steps.some(({ settings }) => settings['late'] !== undefined)
+  const stored = last > version || hasLate ? await storedVersion(client, topology.name) : null
+  const newer = last > version && stored !== null && versionNumber(stored) > version ? stored : null
+  const refusals = newer === null ? [] : await taskIncompatibilities(deps, own, newer)
+  if (refusals.length > 0)
+    throw incompatibleError(
+      `A newer version of ${topology.name} has run the task ${taskId(subTopology, partition)}, and this one would lose state`,
+      refusals,
+      'Start the newer version again, or stop all workers and then start this one.',
+    )
+  const others = otherReaders(deps, last, newer)
+  for (const name of others) await fence(`${name}-${partition}`)
+  return {
+    gracePeriods: gracePeriodHistory(withGracePeriods(own, stored?.description)),
+    committed: others.length === 0 ? committed : await client.admin.groups.offsets(topology.name),
+  }
+}
+
+/** The newest application version that has committed an input of the task; 0 if the offsets do not record it. */
+function lastCommittedVersion({ subTopology, partition }: TaskVersionDeps, committed: readonly NewOffset[]): number {
+  const own = committed.filter((one) => one.partition === partition && readsTopic(subTopology, one.topic))
+  return Math.max(0, ...own.map((one) => readCommitMetadata(one).version ?? 0))
+}
+
+/** The other sub-topologies that read inputs of the task in the version that ran it last. A worker of that version may be stalled in an open transaction. */
+function otherReaders({ subTopology, history }: TaskVersionDeps, last: number, newer: StoredVersion | null): string[] {
+  const readers =
+    newer !== null ? readersByTopic(newer.description) : last < history.sharesTasksFrom ? history.formerReaders : {}
+  return [...new Set(subTopology.sources.flatMap(({ topic }) => readers[topic] ?? []))].filter(
+    (name) => name !== subTopologyName(subTopology),
+  )
+}
+
+/** The same check as at the start of a worker, for the steps that the task's inputs feed in either version. */
+async function taskIncompatibilities(
+  { client, subTopology, version, settings: { dropState } }: TaskVersionDeps,
+  own: Description,
+  stored: StoredVersion,
+): Promise<Incompatibility[]> {
+  const topics = subTopology.sources.map(({ topic }) => topic)
+  const newer = new Lineage(stored.description)
+  const fed = new Lineage(own).fedBy(topics).map(({ name }) => name)
+  const affected = new Set([...fed, ...newer.fedBy(topics).map(({ name }) => name)])
+  const dropped = fed.filter((step) => !newer.steps.has(step) || (stored.history.since[step] ?? 0) > version)
+  const written = topicsReadBy(newer.downstream(topics))
+  const abandoned = abandonedTopics(stored.description, own).filter((topic) => written.includes(topic))
+  return [
+    ...(await findUndrainedTopics(client, own.application, { topics: abandoned, dropState, mayGetMore: false })),
+    ...findIncompatibilities(stored.description, own, dropState).filter(({ step }) => affected.has(step ?? '')),
+    ...dropped.map((step) => ({ step, why: `${step} was dropped, and its state lacks records`, fix: '' })),
+  ]
+}
+
+export function gracePeriodHistory({ parts }: Description): GracePeriodHistory {
+  const nodes = parts.flatMap((subTopology) => subTopology.nodes)
+  const ms = (gracePeriods: readonly string[]): number[] =>
+    gracePeriods.map((late) => durationMs(late as Duration, 'late'))
+  return Object.fromEntries(nodes.flatMap(({ name, lates }) => (lates === undefined ? [] : [[name, ms(lates)]])))
+}

@@ -1,0 +1,17 @@
+import type { Client } from '@millrace/client'
+import { expect, it } from 'vitest'
+import { Input } from '../../../src/run/input/input.ts'
+
+it('keeps reading when a task consumes a batch in the microtask after it has arrived', async () => {
+  async function* batches(): AsyncGenerator<readonly { offset: number }[]> {
+    for (let offset = 0; offset < 10; offset++) yield [{ offset }]
+  }
+  const client = { consumer: () => ({ batches }) } as unknown as Client
+  const input = new Input(client, { topic: 'orders', partition: 0, offset: 0 }, () => undefined)
+  // A task that awaits the schema of another input's record resumes like this.
+  for (let turn = 0; turn < 1000; turn++) {
+    await Promise.resolve()
+    if (input.head !== undefined) input.consume()
+  }
+  expect(input.offset).toBe(10)
+})

@@ -1,0 +1,66 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { createTestCluster } from '@millrace/testing'
+import { expect, it, vi } from 'vitest'
+import { PROCESS } from '../../../src/run/process-world.ts'
+import { Inputs } from '../../../src/run/input/inputs.ts'
+
+const DEPS = { world: PROCESS, settings: { clock: null }, idleMs: 400, watch: { outage: { isRecent: false } } }
+
+it('the clock of a task stands still while nobody knows whether its inputs are silent', async () => {
+  await using cluster = await createTestCluster({ topics: { lines: {} } })
+  const inputs = new Inputs({ ...DEPS, client: cluster.client }, [{ topic: 'lines', partition: 0, offset: 0 }], 200)
+  const behindMs = (): number => Date.now() - inputs.clock()
+  await expect.poll(behindMs).toBeLessThan(10)
+  cluster.kill(1)
+  await sleep(700)
+  expect(behindMs()).toBeGreaterThan(400)
+  await cluster.start(1)
+  await expect.poll(behindMs).toBeLessThan(10)
+  inputs.close()
+})
+
+it('the clock of a task does not jump when that of the machine is corrected', async () => {
+  await using cluster = await createTestCluster({ topics: { lines: {} } })
+  const inputs = new Inputs({ ...DEPS, client: cluster.client }, [{ topic: 'lines', partition: 0, offset: 0 }], 60_000)
+  const before = inputs.clock()
+  const now = Date.now
+  const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + 3_600_000)
+  const after = inputs.clock()
+  clock.mockRestore()
+  expect(after - before).toBeLessThan(1_800_000)
+  inputs.close()
+})
+
+it('waits for an open transaction long after another one was aborted', async () => {
+  await using cluster = await createTestCluster({
+    topics: { orders: {}, prices: {} },
+    properties: { 'transaction.state.log.num.partitions': '1' },
+  })
+  await cluster.send('orders', [{ value: 'order' }])
+  await using producer = cluster.client.producer({ transactionalId: 'prices' })
+  const partitions = ['orders', 'prices'].map((topic) => ({ topic, partition: 0, offset: 0 }))
+  const inputs = new Inputs({ ...DEPS, client: cluster.client }, partitions, 60_000)
+  const now = performance.now.bind(performance)
+  let skippedMs = 0
+  using _ = vi.spyOn(performance, 'now').mockImplementation(() => now() + skippedMs)
+  const expectToWait = async (): Promise<void> => {
+    for (let turn = 0; turn < 5; turn++) {
+      expect(inputs.heads()).toEqual([])
+      await inputs.wait(100)
+    }
+  }
+  const aborted = producer.transaction(async (open) => {
+    await open.send({ topic: 'prices', value: 'aborted' })
+    await expectToWait()
+    throw new Error('cancelled')
+  })
+  await expect(aborted).rejects.toThrow('cancelled')
+  await expect.poll(() => inputs.heads()).toHaveLength(1)
+  await producer.transaction(async (open) => {
+    await open.send({ topic: 'prices', value: 'committed' })
+    skippedMs = 121_000
+    await expectToWait()
+  })
+  await expect.poll(() => inputs.heads()).toHaveLength(2)
+  inputs.close()
+})

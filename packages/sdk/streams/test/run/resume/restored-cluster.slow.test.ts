@@ -1,0 +1,166 @@
+import { pathToFileURL } from 'node:url'
+import type { Logger } from '@millrace/base'
+import { json } from '@millrace/client'
+import { type App, type Stream, streams, sum, type Worker } from '@millrace/streams'
+import type { TestCluster } from '@millrace/testing'
+import { expect, it } from 'vitest'
+import { LOG } from '../application.ts'
+import { startCluster, startWorker, stateFolder } from '../workers.ts'
+
+const LONG_WAIT = { timeout: 60_000 }
+const START = Date.now() - 3_600_000
+
+/** Adds up the prices of orders, and reminds of the first order after ten minutes. */
+function shop(): App {
+  const app = streams('shop', { idle: '1h' })
+  const orders = app.stream('orders') as Stream<string, Uint8Array>
+  orders
+    .join('priced', app.globalTable('prices', { value: json<number>() }), { key: () => 'tea' }, (_, price) => price)
+    .aggregate('totals', { total: sum((price) => price) })
+    .to('totals')
+  orders
+    .process('reminder', {
+      state: {},
+      onRecord(_, { timers, timestamp }) {
+        if (timestamp === START) timers.set('remind', START + 600_000)
+      },
+      onTimer: () => ['due'],
+    })
+    .to('reminders')
+  return app
+}
+
+async function startShop(settings = {}): Promise<{ cluster: TestCluster; url: string }> {
+  const url = pathToFileURL(await stateFolder()).href
+  const properties = { 'remote.log.storage.url': url, 'remote.log.owner.lease.ms': '600', ...settings }
+  const topics = { orders: {}, prices: { records: [{ key: 'tea', value: '1' }] } }
+  return { url, cluster: await startCluster({ properties, topics, secured: false, timeoutMs: LONG_WAIT.timeout }) }
+}
+
+/** Sends an order, and returns the new total. */
+async function order(cluster: TestCluster, minute: number, key = 'ada'): Promise<number | undefined> {
+  const count = (await cluster.records('totals')).length + 1
+  await cluster.send('orders', [{ key, value: 'tea', timestamp: START + minute * 60_000 }])
+  return (await cluster.records('totals', { count, value: json<{ total: number }>() })).at(-1)?.value?.total
+}
+
+/** Takes a restore point, and then changes the global table, the aggregate and the timer. */
+async function passRestorePoint(cluster: TestCluster, workers: readonly Worker[]): Promise<number> {
+  expect(await order(cluster, 0)).toBe(1)
+  await cluster.client.admin.backUpCluster()
+  const at = Date.now()
+  await cluster.send('prices', [{ key: 'tea', value: '100' }])
+  for (const worker of workers) await expect.poll(() => worker.store('prices').get('tea'), LONG_WAIT).toBe(100)
+  expect(await order(cluster, 20)).toBe(101)
+  await cluster.records('reminders', { count: 1 })
+  return at
+}
+
+async function loseCluster(cluster: TestCluster): Promise<void> {
+  cluster.kill(1)
+  await cluster.start(1, { wipe: true })
+}
+
+async function expectRestoredState(cluster: TestCluster): Promise<void> {
+  expect(await cluster.records('reminders')).toEqual([])
+  expect(await order(cluster, 30)).toBe(2)
+  expect(await cluster.records('reminders', { count: 1 })).toHaveLength(1)
+}
+
+/** Whether all workers have noticed the restore, and are the members of a stable group. */
+async function haveRejoined(
+  cluster: TestCluster,
+  workers: readonly Worker[],
+  events: readonly string[],
+): Promise<boolean> {
+  if (events.filter((one) => one.includes('all tasks resume')).length < workers.length) return false
+  const [group] = await cluster.client.admin.groups.describe(['shop'])
+  const ids = workers.map((worker) => worker['group']['member'].identity.memberId)
+  return (
+    group?.state === 'Stable' &&
+    group.members.length === ids.length &&
+    group.members.every(({ memberId }) => ids.includes(memberId))
+  )
+}
+
+function logTo(events: string[]): Logger {
+  const add: Logger['info'] = ({ reason }, event) => void events.push(`${event} ${String(reason)}`)
+  return { ...LOG, info: add, warn: add }
+}
+
+it('uses neither local state nor snapshots from before a restore, although the logs have grown past them', async () => {
+  const started = await startShop()
+  await using cluster = started.cluster
+  const events: string[] = []
+  const snapshots = { to: await stateFolder(), every: 100 }
+  const options = { stateDir: await stateFolder(), snapshots, log: logTo(events) }
+  await using first = await startWorker(cluster, shop(), options)
+  const at = await passRestorePoint(cluster, [first])
+  events.length = 0
+  await expect.poll(() => events.filter((one) => one.startsWith('snapshot made')).length, LONG_WAIT).toBeGreaterThan(1)
+  await first.close()
+  await loseCluster(cluster)
+  await cluster.client.admin.restoreCluster(started.url, { at })
+  await using other = await startWorker(cluster, shop(), { stateDir: await stateFolder() })
+  await cluster.send('prices', [{ key: 'coffee', value: '3' }])
+  for (const minute of [1, 2, 3]) await order(cluster, minute, 'bob')
+  await other.close()
+  await using _ = await startWorker(cluster, shop(), options)
+  await expectRestoredState(cluster)
+})
+
+it.each(['exactlyOnce', 'atLeastOnce'] as const)(
+  '%s: running workers and standbys return to the restore point',
+  async (guarantee) => {
+    const started = await startShop()
+    await using cluster = started.cluster
+    const events: string[] = []
+    const options = { guarantee, standbys: 1, log: logTo(events) }
+    await using first = await startWorker(cluster, shop(), { ...options, stateDir: await stateFolder() })
+    await using second = await startWorker(cluster, shop(), { ...options, stateDir: await stateFolder() })
+    const at = await passRestorePoint(cluster, [first, second])
+    await loseCluster(cluster)
+    await expect.poll(() => events.join(), LONG_WAIT).toContain('has none of the topics')
+    await cluster.client.admin.restoreCluster(started.url, { at })
+    // A worker that has not rejoined yet cannot commit, so with `atLeastOnce` its orders would count twice.
+    const isReady = async (): Promise<boolean> =>
+      guarantee === 'exactlyOnce' || haveRejoined(cluster, [first, second], events)
+    await expect.poll(isReady, LONG_WAIT).toBe(true)
+    await expectRestoredState(cluster)
+    await expect.poll(() => events.filter((one) => one.includes('local state is rebuilt')), LONG_WAIT).toHaveLength(2)
+    await (first.tasks.length > 0 ? first : second).close()
+    expect(await order(cluster, 31)).toBe(3)
+  },
+)
+
+it('a running worker starts over if the restore point is older than the application', async () => {
+  const started = await startShop()
+  await using cluster = started.cluster
+  await cluster.client.admin.backUpCluster()
+  const at = Date.now()
+  await using _ = await startWorker(cluster, shop(), { stateDir: await stateFolder(), log: LOG })
+  expect(await order(cluster, 0)).toBe(1)
+  await loseCluster(cluster)
+  await cluster.client.admin.restoreCluster(started.url, { at })
+  expect(await order(cluster, 1)).toBe(1)
+  expect(await cluster.records('shop-topology')).toHaveLength(1)
+})
+
+it('refuses to continue with empty state if the backup lacks the internal topics', async () => {
+  const started = await startShop({ 'log.backup.enable': 'false' })
+  await using cluster = started.cluster
+  const { admin } = cluster.client
+  for (const topic of ['orders', 'prices']) await admin.alterTopicConfigs(topic, { 'backup.enable': 'true' })
+  const options = { stateDir: await stateFolder(), log: LOG }
+  await using running = await startWorker(cluster, shop(), options)
+  const stopped = running.finished.catch((error: Error) => error.message)
+  const at = await passRestorePoint(cluster, [running])
+  await loseCluster(cluster)
+  await admin.restoreCluster(started.url, { at })
+  await expect(startWorker(cluster, shop(), options)).rejects.toThrow('restored without')
+  await running['watch'].look()
+  expect(await stopped).toContain('restored without')
+  await admin.deleteTopic('shop-topology')
+  await using _ = await startWorker(cluster, shop(), options)
+  expect(await order(cluster, 1)).toBe(1)
+})
