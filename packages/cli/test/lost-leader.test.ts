@@ -1,6 +1,6 @@
 import type { Client, TopicPartition } from '@millrace/client'
 import { expect, it } from 'vitest'
-import { planDeletions } from '../src/commands/delete-records.ts'
+import { planDeletions } from '../src/commands/topics/delete-records.ts'
 
 const DAY = Date.UTC(2026, 0, 2)
 

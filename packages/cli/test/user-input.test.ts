@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createTestCluster, freePorts, type TestCluster } from '@millrace/testing'
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
-import { readOffsets } from '../src/commands/offsets-file.ts'
+import { readOffsets } from '../src/commands/groups/offsets-file.ts'
 import { connectTo, type Ended, input, jsonLines, run } from './command.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'millrace-input-'))

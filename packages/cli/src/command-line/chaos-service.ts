@@ -50,5 +50,7 @@ export function addChaosService(chaos: Command): void {
     .option('--settle <duration>', 'time that results may take after their input is committed (default: 1s)')
     .option('-o, --out <directory>', 'directory for the report')
     .option('--json', 'print the result as one line of JSON')
-    .action(async (command, options) => (await import('../commands/chaos-service.ts')).chaosService(command, options))
+    .action(async (command, options) =>
+      (await import('../commands/checks/chaos-service.ts')).chaosService(command, options),
+    )
 }

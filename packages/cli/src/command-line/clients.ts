@@ -11,24 +11,26 @@ export function addGroup(program: Command): void {
     .option('--state [states]', 'show group states; with a list such as stable,empty, show only groups in those states')
     .option('--type [types]', 'show group types; with a list such as consumer,share, show only groups of those types')
     .option('--others', 'include non-consumer groups, such as those of Kafka Connect')
-    .action(async (options) => (await import('../commands/group.ts')).listGroups(options))
+    .action(async (options) => (await import('../commands/groups/group.ts')).listGroups(options))
   withCluster(group.command('describe [groups...]'))
     .description('show the offsets and lag of groups')
     .option('--all', 'describe all groups')
     .option('--members', 'show members instead of offsets')
     .option('--state', 'show the group state instead of offsets')
     .option('--verbose', 'also show epochs and assignments')
-    .action(async (groups, options) => (await import('../commands/group-describe.ts')).describeGroups(groups, options))
+    .action(async (groups, options) =>
+      (await import('../commands/groups/group-describe.ts')).describeGroups(groups, options),
+    )
   withCluster(withConfirmation(group.command('delete <groups...>')))
     .description('delete groups that have no active members, and their offsets')
-    .action(async (groups, options) => (await import('../commands/group.ts')).deleteGroups(groups, options))
+    .action(async (groups, options) => (await import('../commands/groups/group.ts')).deleteGroups(groups, options))
   addGroupLag(group)
   addGroupReset(group)
   addGroupConfig(group)
 }
 
 function addGroupConfig(group: Command): void {
-  const load = () => import('../commands/group-config.ts')
+  const load = () => import('../commands/groups/group-config.ts')
   withCluster(group.command('config <group>'))
     .description('show the settings of a group')
     .action(async (name, options) => (await load()).showGroupConfig(name, options))
@@ -44,7 +46,7 @@ function addGroupConfig(group: Command): void {
 }
 
 function addGroupLag(group: Command): void {
-  const load = () => import('../commands/group-lag.ts')
+  const load = () => import('../commands/groups/group-lag.ts')
   const http = [
     '--http <host:port,...>',
     'HTTP endpoints of the nodes (default: those that the brokers report)',
@@ -81,12 +83,12 @@ function addGroupReset(group: Command): void {
     .option('--share', 'if the group does not exist, create it as a share group')
     .option('--execute', 'the same as --yes, as in kafka-consumer-groups')
     .option('--export', 'print the new offsets as CSV for --from-file')
-    .action(async (name, options) => (await import('../commands/group-reset.ts')).resetOffsets(name, options))
+    .action(async (name, options) => (await import('../commands/groups/group-reset.ts')).resetOffsets(name, options))
 }
 
 export function addTransaction(program: Command): void {
   const transaction = program.command('transaction').description('list, describe and abort transactions')
-  const load = () => import('../commands/transaction.ts')
+  const load = () => import('../commands/records/transaction.ts')
   withCluster(transaction.command('list'))
     .description('list transactional ids')
     .option('--state <states>', 'list only ids in these states, such as ongoing,prepareCommit')
@@ -104,7 +106,7 @@ export function addTransaction(program: Command): void {
 
 export function addQuota(program: Command): void {
   const quota = program.command('quota').description('list, set and remove client quotas')
-  const load = () => import('../commands/quota.ts')
+  const load = () => import('../commands/security/quota.ts')
   withEntity(withCluster(quota.command('list')))
     .description('list all quotas, or those of the given user, client id or IP address')
     .action(async (options) => (await load()).listQuotas(options))
@@ -147,7 +149,7 @@ const APPLICATION_KINDS: readonly ApplicationKind[] = [
 
 export function addAcl(program: Command): void {
   const acl = program.command('acl').description('list, add and remove ACLs')
-  const load = () => import('../commands/acl.ts')
+  const load = () => import('../commands/security/acl.ts')
   const forResource = (command: Command): Command =>
     withCluster(command)
       .option('--topic <name,...>', "topic names, or '*' for all topics")
@@ -188,7 +190,7 @@ export function addUser(program: Command): void {
   const user = program
     .command('user')
     .description('list, add and remove SCRAM users, and write their client properties')
-  const load = () => import('../commands/user.ts')
+  const load = () => import('../commands/security/user.ts')
   const mechanism = (fallback = 'both') =>
     new Option('--mechanism <name>', `SCRAM mechanism (default: ${fallback})`).choices([
       'SCRAM-SHA-256',
@@ -208,14 +210,14 @@ export function addUser(program: Command): void {
     .addOption(mechanism('SCRAM-SHA-512'))
     .option('-o, --output <file>', 'output file, which only you can read (default: standard output)')
     .action(async (name, options) =>
-      (await import('../commands/user-properties.ts')).writeUserProperties(name, options),
+      (await import('../commands/security/user-properties.ts')).writeUserProperties(name, options),
     )
   withCluster(user.command('import <file>'))
     .description(
       'import the SCRAM credentials of another cluster from the output of kafka-dump-log --cluster-metadata-decoder or kafka-configs --zookeeper',
     )
     .option('--user <name>', 'import only this user; may be repeated', collect)
-    .action(async (file, options) => (await import('../commands/user-import.ts')).importUsers(file, options))
+    .action(async (file, options) => (await import('../commands/security/user-import.ts')).importUsers(file, options))
   withCluster(withConfirmation(user.command('remove <name>')))
     .description('remove a user; open connections are closed when their session expires')
     .addOption(mechanism())
@@ -230,7 +232,7 @@ export function addStreams(program: Command): void {
     .description('check that an application is compatible with its stored state; exit code 1 if not')
     .option('--drop-state <step>', 'step whose state may be dropped, as in dropState; may be repeated', collect)
     .addHelpText('after', STREAMS_HELP)
-    .action(async (file, options) => (await import('../commands/streams-check.ts')).checkStreams(file, options))
+    .action(async (file, options) => (await import('../commands/checks/streams-check.ts')).checkStreams(file, options))
 }
 
 const STREAMS_HELP = `

@@ -33,7 +33,7 @@ function withFile(command: Command): Command {
 }
 
 export function addClusterFile(program: Command): void {
-  const load = () => import('../commands/cluster-file.ts')
+  const load = () => import('../commands/cluster/cluster-file.ts')
   withFile(program.command('plan <file>'))
     .description('compare the cluster with a YAML or JSON file, or a directory of them; exit code 3 if they differ')
     .action(async (file, options) => (await load()).plan(file, options))

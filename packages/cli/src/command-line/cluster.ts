@@ -8,27 +8,29 @@ export function addCluster(program: Command): void {
     .description('describe brokers, balance partitions, drain a broker and set feature levels')
   withCluster(cluster.command('describe'))
     .description('show the state, replicas, leaders and data size of each broker')
-    .action(async (options) => (await import('../commands/cluster-describe.ts')).describeBrokers(options))
+    .action(async (options) => (await import('../commands/cluster/cluster-describe.ts')).describeBrokers(options))
   withCluster(cluster.command('name [name]'))
     .description('show or change the readable name of the cluster; an empty name undoes the change')
-    .action(async (name, options) => (await import('../commands/cluster-name.ts')).clusterName(name, options))
+    .action(async (name, options) => (await import('../commands/cluster/cluster-name.ts')).clusterName(name, options))
   withMoves(withCluster(cluster.command('balance')))
     .description('reassign partitions to spread replicas, leaders and data evenly across brokers')
-    .action(async (options) => (await import('../commands/cluster-balance.ts')).balance(options))
+    .action(async (options) => (await import('../commands/cluster/cluster-balance.ts')).balance(options))
   withMoves(withCluster(cluster.command('drain').argument('<id>', 'broker id', unsigned)))
     .description('reassign all partitions of a broker so that it can be decommissioned')
     .option('--remove', 'then wait for the broker to stop, and unregister it')
-    .action(async (id, options) => (await import('../commands/cluster-drain.ts')).drain(id, options))
+    .action(async (id, options) => (await import('../commands/cluster/cluster-drain.ts')).drain(id, options))
   withCluster(cluster.command('features [name=level...]'))
     .description('show the feature levels of the cluster, or set them, as in share.version=2')
     .option('--downgrade', 'allow a lower level, if no metadata is lost')
     .option('--dry-run', 'check the change without making it')
-    .action(async (levels, options) => (await import('../commands/cluster-features.ts')).features(levels, options))
+    .action(async (levels, options) =>
+      (await import('../commands/cluster/cluster-features.ts')).features(levels, options),
+    )
   withCluster(
     withConfirmation(cluster.command('finalize'), 'check that all nodes are ready, without changing anything'),
   )
     .description('finish an upgrade by raising the metadata level; a rollback is impossible afterwards')
-    .action(async (options) => (await import('../commands/cluster-features.ts')).finalize(options))
+    .action(async (options) => (await import('../commands/cluster/cluster-features.ts')).finalize(options))
 }
 
 function withMoves(command: Command): Command {
@@ -40,7 +42,7 @@ function withMoves(command: Command): Command {
 
 export function addQuorum(program: Command): void {
   const quorum = program.command('quorum').description('describe the metadata quorum, and add or remove controllers')
-  const load = () => import('../commands/quorum.ts')
+  const load = () => import('../commands/cluster/quorum.ts')
   withCluster(quorum.command('describe'))
     .description('show the voters and observers, and their lag')
     .action(async (options) => (await load()).describeQuorum(options))
@@ -61,7 +63,7 @@ export function addHealth(program: Command): void {
     .action(async (options, command: Command) => {
       const isArgument = (name: string): boolean => command.getOptionValueSource(name) === 'cli'
       const hasAddress = isArgument('bootstrap') || isArgument('commandConfig')
-      await (await import('../commands/health.ts')).health({ ...options, hasAddress })
+      await (await import('../commands/diagnostics/health.ts')).health({ ...options, hasAddress })
     })
 }
 
@@ -70,7 +72,7 @@ export function addDoctor(program: Command): void {
     .description(
       'check advertised addresses, replicas, disks, latency, settings and clocks; exit code 1 if a problem is found',
     )
-    .action(async (options) => (await import('../commands/doctor.ts')).doctor(options))
+    .action(async (options) => (await import('../commands/diagnostics/doctor.ts')).doctor(options))
 }
 
 export function addChanges(program: Command): void {
@@ -79,5 +81,5 @@ export function addChanges(program: Command): void {
     .option('--since <time>', 'show only changes since a time (2026-01-31T12:00:00Z) or a duration ago (1d)')
     .option('--topic <name>', 'show only changes to this topic and its committed offsets')
     .option('--user <name>', 'show only changes made by this user')
-    .action(async (options) => (await import('../commands/changes.ts')).listChanges(options))
+    .action(async (options) => (await import('../commands/cluster/changes.ts')).listChanges(options))
 }

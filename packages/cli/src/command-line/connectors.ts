@@ -12,7 +12,7 @@ export function addConnect(program: Command): void {
     )
     .option('--override <key=value>', 'override a setting in the file; may be repeated', collect)
     .option('--pretty', 'log as text instead of JSON')
-    .action(async (options) => (await import('../commands/connect.ts')).connect(options))
+    .action(async (options) => (await import('../commands/connectors/connect.ts')).connect(options))
 }
 
 function withWorker(command: Command): Command {
@@ -35,7 +35,7 @@ export function addConnector(program: Command): void {
   const connector = program
     .command('connector')
     .description('create, show, restart, pause, verify and delete connectors')
-  const load = () => import('../commands/connector.ts')
+  const load = () => import('../commands/connectors/connector.ts')
   withWorker(connector.command('list'))
     .description('list connectors with their state and errors')
     .action(async (options) => (await load()).listConnectors(options))
@@ -58,7 +58,9 @@ export function addConnector(program: Command): void {
     .description('compare topics and tables; exit code 1 if keys differ, 3 if something could not be verified')
     .option('--repair', 'have a source connector repair the keys that differ in its topics')
     .option('--timeout <seconds>', 'time to wait for a connector that makes no progress (default: 60)')
-    .action(async (name, options) => (await import('../commands/connector-verify.ts')).verifyConnector(name, options))
+    .action(async (name, options) =>
+      (await import('../commands/connectors/connector-verify.ts')).verifyConnector(name, options),
+    )
   const actions = {
     pause: 'pause a connector; its tasks stay assigned',
     resume: 'resume a paused or stopped connector',

@@ -4,7 +4,7 @@ import { asksToDecode, positive, unsigned, withCluster, withDecoding } from './o
 
 export function addDeadLetters(program: Command): void {
   const deadLetters = program.command('dead-letters').description('list, show and send back dead letters')
-  const load = () => import('../commands/dead-letters.ts')
+  const load = () => import('../commands/records/dead-letters.ts')
   withFilters(deadLetters.command('list <topic>'))
     .description('count the dead letters in a topic by cause')
     .option('--origin <topic>', 'select the dead letters that were read from this topic')

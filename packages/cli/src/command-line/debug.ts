@@ -7,7 +7,7 @@ function withNodes(command: Command): Command {
 
 export function addLog(program: Command): void {
   const log = program.command('log').description('change what the nodes log, and repair partition logs')
-  const load = () => import('../commands/log-level.ts')
+  const load = () => import('../commands/diagnostics/log-level.ts')
   const level = new Argument('[level]', 'the new level').choices(['debug', 'info', 'warn', 'error', 'off', 'default'])
   const { parseArg } = level
   withNodes(log.command('level'))
@@ -31,7 +31,7 @@ export function addLog(program: Command): void {
   withConfirmation(log.command('repair <directory>'), 'show what would be lost, without changing anything')
     .description('repair the corrupt log in a partition directory that has no other replica; stop the node first')
     .option('--json', 'print JSON')
-    .action(async (dir, options) => (await import('../commands/log-repair.ts')).repairLog(dir, options))
+    .action(async (dir, options) => (await import('../commands/nodes/log-repair.ts')).repairLog(dir, options))
 }
 
 export function addDebug(program: Command): void {
@@ -46,5 +46,5 @@ export function addDebug(program: Command): void {
         fallback: '10s',
       }),
     )
-    .action(async (options) => (await import('../commands/debug-bundle.ts')).takeBundle(options))
+    .action(async (options) => (await import('../commands/diagnostics/debug-bundle.ts')).takeBundle(options))
 }

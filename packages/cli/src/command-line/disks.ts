@@ -6,7 +6,7 @@ export function addDisk(program: Command): void {
   const disk = program
     .command('disk')
     .description('list the log directories of brokers, move replicas between them, and measure a disk')
-  const load = () => import('../commands/disk.ts')
+  const load = () => import('../commands/cluster/disk.ts')
   const onBroker = (name: string): Command =>
     withCluster(disk.command(name)).argument('<broker>', 'broker id', unsigned)
   const onDisk = (name: string): Command => onBroker(name).argument('<path>', 'a log directory of the broker')
@@ -40,5 +40,5 @@ export function addDisk(program: Command): void {
     .description('measure the disk of a local directory as a broker uses it, and show what to expect from it')
     .addOption(durationOption('--duration', 'length of the test', { min: '100ms', max: '1h', fallback: '10s' }))
     .option('--json', 'print JSON')
-    .action(async (directory, options) => (await import('../commands/disk-test.ts')).testDisk(directory, options))
+    .action(async (directory, options) => (await import('../commands/nodes/disk-test.ts')).testDisk(directory, options))
 }

@@ -5,7 +5,7 @@ export function addMigrate(program: Command): void {
   const migrate = program
     .command('migrate')
     .description('migrate topics from another cluster, such as Apache Kafka, preserving offsets and consumer groups')
-  const load = () => import('../commands/migrate.ts')
+  const load = () => import('../commands/migration/migrate.ts')
   withSource(migrate.command('plan [topics...]'))
     .description(
       'show what would be copied, the estimated duration, and what will be missing or differ; changes nothing',
@@ -19,7 +19,7 @@ export function addMigrate(program: Command): void {
   withSource(migrate.command('status'))
     .description('show the progress of copies and groups, and the next step; exit code 1 if there is a problem')
     .option('--http <host:port,...>', 'HTTP endpoints of the nodes (default: those that the brokers report)')
-    .action(async (options) => (await import('../commands/migrate-status.ts')).status(options))
+    .action(async (options) => (await import('../commands/migration/migrate-status.ts')).status(options))
   withSource(migrate.command('verify [topics...]'))
     .description('compare every record of the copies with the source; exit code 1 if they differ')
     .action(async (topics, options) => (await load()).verify(topics, options))

@@ -18,7 +18,7 @@ export function addServer(program: Command): void {
     .addOption(new Option('--temporary <directory>', 'for the nodes of millrace dev').hideHelp())
     .action(async (options) =>
       options.nodes === undefined
-        ? (await import('../commands/server.ts')).server(options)
+        ? (await import('../commands/nodes/server.ts')).server(options)
         : (await import('../nodes/server-nodes.ts')).serverNodes({ ...options, nodes: options.nodes }),
     )
 }
@@ -81,7 +81,7 @@ export function addDev(program: Command): void {
     )
     .option('--apply <file>', 'cluster file, or a directory of them, with the topics, schemas and connectors to create')
     .option('--verbose', 'print the node logs')
-    .action(async (options) => (await import('../commands/dev.ts')).dev(options))
+    .action(async (options) => (await import('../commands/nodes/dev.ts')).dev(options))
 }
 
 export function addDemo(program: Command): void {
@@ -99,7 +99,7 @@ export function addDemo(program: Command): void {
     .option('--seconds <number>', 'exit after this many seconds (default: run until Ctrl-C)', positive)
     .option('--seed <number>', 'random seed for the simulated city', unsigned, 1)
     .option('--json', 'print JSON, one value per line')
-    .action(async (options) => (await import('../commands/demo.ts')).demo(options))
+    .action(async (options) => (await import('../commands/nodes/demo.ts')).demo(options))
 }
 
 export function addRegistry(program: Command): void {
@@ -113,7 +113,7 @@ export function addRegistry(program: Command): void {
       '-c, --config <file>',
       'properties file with ssl.keystore.* for HTTPS, and super.users if the brokers do not expose it',
     )
-    .action(async (options) => (await import('../commands/registry.ts')).registry(options))
+    .action(async (options) => (await import('../commands/services/registry.ts')).registry(options))
 }
 
 export function addConsole(program: Command): void {
@@ -132,7 +132,7 @@ export function addConsole(program: Command): void {
       'Kafka Connect REST URLs, one per Connect cluster (default: the URLs that the workers advertise)',
     )
     .option('-c, --config <file>', 'properties file with ssl.keystore.* for HTTPS')
-    .action(async (options) => (await import('../commands/console.ts')).serveConsole(options))
+    .action(async (options) => (await import('../commands/services/console.ts')).serveConsole(options))
 }
 
 export function addConfig(program: Command): void {
@@ -145,7 +145,7 @@ export function addConfig(program: Command): void {
     .option('--override <key=value>', 'override a setting, as for millrace server; may be repeated', collect)
     .option('--all', 'include settings that have their default value')
     .option('--json', 'print JSON, one value per line')
-    .action(async (key, options) => (await import('../commands/config.ts')).explainConfig(key, options))
+    .action(async (key, options) => (await import('../commands/cluster/config.ts')).explainConfig(key, options))
 }
 
 export function addSecurity(program: Command): void {
@@ -173,7 +173,7 @@ export function addSecurity(program: Command): void {
       'after',
       '\nIf the directory is already initialized, options default to its existing configuration,\nand the node certificates are renewed.',
     )
-    .action(async (dir, options) => (await import('../commands/security-init.ts')).initSecurity(dir, options))
+    .action(async (dir, options) => (await import('../commands/security/security-init.ts')).initSecurity(dir, options))
 }
 
 const AT = 'use the newest restore point that is not after this time, such as "2026-01-31 12:00" or "2 h ago"'
@@ -182,11 +182,11 @@ export function addBackup(program: Command): void {
   const backup = program.command('backup').description('take and verify restore points in the bucket of a cluster')
   withCluster(backup.command('now'))
     .description('take a restore point, and wait until it is complete')
-    .action(async (options) => (await import('../commands/backup.ts')).backUpNow(options))
+    .action(async (options) => (await import('../commands/backups/backup.ts')).backUpNow(options))
   withCluster(backup.command('verify'))
     .description('download a restore point and verify all its checksums; exit code 1 if it is damaged')
     .option('--at <time>', AT)
-    .action(async (options) => (await import('../commands/backup.ts')).verifyBackup(options))
+    .action(async (options) => (await import('../commands/backups/backup.ts')).verifyBackup(options))
 }
 
 export function addRestore(program: Command): void {
@@ -225,7 +225,7 @@ export function addRestore(program: Command): void {
       const isClusterNamed = ['bootstrap', 'commandConfig'].some(
         (name) => (command.getOptionValueSource(name) ?? 'default') !== 'default',
       )
-      await (await import('../commands/restore.ts')).restore(url, { ...options, isClusterNamed })
+      await (await import('../commands/backups/restore.ts')).restore(url, { ...options, isClusterNamed })
     })
 }
 
@@ -258,7 +258,7 @@ export function addChaos(program: Command): void {
       // The variable alone must not turn a local run into one against the user's cluster.
       const isNamed = options.bootstrap !== undefined || command.getOptionValueSource('commandConfig') === 'cli'
       await (
-        await import('../commands/chaos.ts')
+        await import('../commands/checks/chaos.ts')
       ).chaos({ ...options, commandConfig: isNamed ? options.commandConfig : undefined })
     })
 }

@@ -32,7 +32,7 @@ export function addQuery(program: Command): void {
     .option('--bytes-with-length', 'read the Avro schema "bytes" with a length prefix')
     .addOption(registryOption())
     .addHelpText('after', HELP)
-    .action(async (statement, options) => (await import('../commands/query.ts')).query(statement, options))
+    .action(async (statement, options) => (await import('../commands/records/query.ts')).query(statement, options))
 }
 
 const HELP = `

@@ -3,7 +3,7 @@ import { asksToDecode, unsigned, withCluster, withConfirmation, withDecoding } f
 
 export function addScheduled(program: Command): void {
   const scheduled = program.command('scheduled').description('list, show, cancel and release scheduled records')
-  const load = () => import('../commands/scheduled.ts')
+  const load = () => import('../commands/records/scheduled.ts')
   const reading = (usage: string): Command =>
     withCluster(scheduled.command(usage)).option(
       '--timeout <duration>',
@@ -35,5 +35,7 @@ export function addScheduler(program: Command): void {
   withCluster(program.command('scheduler <topics...>'))
     .description('deliver the scheduled records of topics on Apache Kafka; a name that ends with * is a prefix')
     .option('--listener <host:port>', 'serve /metrics and /livez at this address, without authentication')
-    .action(async (topics, options) => (await import('../commands/scheduler.ts')).runScheduler(topics, options))
+    .action(async (topics, options) =>
+      (await import('../commands/services/scheduler.ts')).runScheduler(topics, options),
+    )
 }

@@ -18,7 +18,7 @@ export function addSchema(program: Command): void {
   const schema = program
     .command('schema')
     .description('list, show, register, check and delete schemas in a schema registry, and generate types')
-  const load = () => import('../commands/schema.ts')
+  const load = () => import('../commands/schemas/schema.ts')
   withRegistry(schema.command('list'))
     .description('list subjects with their latest schema')
     .action(async (options) => (await load()).listSchemas(options))
@@ -33,13 +33,13 @@ export function addSchema(program: Command): void {
   withFiles(withRegistry(schema.command('check <subject> [files...]')))
     .description('check the compatibility of a schema, or of every schema in a directory; exit code 1 if incompatible')
     .action(async (subject, files, options) =>
-      (await import('../commands/schema-check.ts')).checkSchemas(subject, files, options),
+      (await import('../commands/schemas/schema-check.ts')).checkSchemas(subject, files, options),
     )
   withRegistry(schema.command('types [subjects...]'))
     .description('generate TypeScript types for the values of the given subjects (default: all)')
     .option('-o, --output <file>', 'output file (default: standard output)')
     .action(async (subjects, options) =>
-      (await import('../commands/schema-types.ts')).writeSchemaTypes(subjects, options),
+      (await import('../commands/schemas/schema-types.ts')).writeSchemaTypes(subjects, options),
     )
   withRegistry(withConfirmation(schema.command('delete <subject>')))
     .description('soft-delete a subject; its records remain readable')

@@ -5,7 +5,7 @@ export function addTopic(program: Command): void {
   const topic = program
     .command('topic')
     .description('create, list, describe, alter, reassign and delete topics, delete records, and elect leaders')
-  const load = () => import('../commands/topic.ts')
+  const load = () => import('../commands/topics/topic.ts')
   withCluster(topic.command('create <name>'))
     .description('create a topic')
     .option('-p, --partitions <count>', 'number of partitions (default: num.partitions on the broker)', unsigned)
@@ -26,7 +26,7 @@ export function addTopic(program: Command): void {
     .option('--unavailable-partitions', 'show only partitions without a leader, in this topic or in all topics')
     .action(async (name, options) => {
       if (options.unavailablePartitions !== true) return (await load()).describeTopic(name, options)
-      const { unavailablePartitions } = await import('../commands/unavailable-partitions.ts')
+      const { unavailablePartitions } = await import('../commands/topics/unavailable-partitions.ts')
       return unavailablePartitions(name, options)
     })
   withCluster(withConfirmation(topic.command('alter <name>')))
@@ -50,12 +50,12 @@ export function addTopic(program: Command): void {
     .option('--from-file <file>', 'assign the partitions in a JSON file of kafka-reassign-partitions')
     .option('--cancel', 'cancel the reassignments of the topic, or of the partitions given with --partition N')
     .option('--wait', 'wait until the new replicas have caught up; fail if a move is cancelled')
-    .action(async (name, options) => (await import('../commands/reassign.ts')).reassign(name, options))
+    .action(async (name, options) => (await import('../commands/topics/reassign.ts')).reassign(name, options))
   withCluster(withConfirmation(topic.command('elect [name]')))
     .description('run a preferred leader election, for this topic or all topics')
     .option('-p, --partition <number>', 'only this partition; may be repeated', collectIntegers)
     .option('--unclean', 'allow out-of-sync replicas to lead offline partitions; records they lack are lost')
-    .action(async (name, options) => (await import('../commands/topic-elect.ts')).electLeaders(name, options))
+    .action(async (name, options) => (await import('../commands/topics/topic-elect.ts')).electLeaders(name, options))
   withCluster(withConfirmation(topic.command('delete-records <name>')))
     .description('delete the oldest records of a topic')
     .requiredOption(
@@ -63,10 +63,12 @@ export function addTopic(program: Command): void {
       'delete records before this position: latest (deletes all), offset:N, or a time such as 2026-01-31T12:00:00Z',
     )
     .option('-p, --partition <number>', 'only this partition; may be repeated', collectIntegers)
-    .action(async (name, options) => (await import('../commands/delete-records.ts')).deleteRecords(name, options))
+    .action(async (name, options) =>
+      (await import('../commands/topics/delete-records.ts')).deleteRecords(name, options),
+    )
   withCluster(withConfirmation(topic.command('delete <name>')))
     .description('delete a topic and its records')
-    .action(async (name, options) => (await import('../commands/topic-delete.ts')).deleteTopic(name, options))
+    .action(async (name, options) => (await import('../commands/topics/topic-delete.ts')).deleteTopic(name, options))
   addUndelete(topic)
 }
 
@@ -78,7 +80,7 @@ function addUndelete(topic: Command): void {
     .option('--at <time>', 'if the name was used again: the topic that had it at this time')
     .option('--dry-run', 'show what would come back and what is missing, without changing anything')
     .option('--max-replication-factor <count>', 'lower a higher replication factor, for a smaller cluster', unsigned)
-    .action(async (name, options) => (await import('../commands/undelete.ts')).undelete(name, options))
+    .action(async (name, options) => (await import('../commands/backups/undelete.ts')).undelete(name, options))
 }
 
 export function addProduce(program: Command): void {
@@ -125,7 +127,7 @@ export function addProduce(program: Command): void {
     )
     .action(async (topic, options, command: Command) => {
       const hasRegistry = command.getOptionValueSource('registry') === 'cli'
-      return (await import('../commands/produce.ts')).produce(topic, { ...options, hasRegistry })
+      return (await import('../commands/records/produce.ts')).produce(topic, { ...options, hasRegistry })
     })
 }
 
@@ -161,6 +163,6 @@ export function addConsume(program: Command): void {
     .action(async (topic, options, command: Command) => {
       // A registry URL in the environment may be meant for other commands, so it does not imply --decode.
       const decode = options.decode === true || command.getOptionValueSource('registry') === 'cli'
-      return (await import('../commands/consume.ts')).consume(topic, { ...options, decode })
+      return (await import('../commands/records/consume.ts')).consume(topic, { ...options, decode })
     })
 }

@@ -1,0 +1,289 @@
+import {
+  pluralize,
+  durationText,
+  IoError,
+  MillraceError,
+  isoTime,
+  type ObjectStore,
+  sizeText,
+  type Timers,
+} from '@millrace/base'
+import type {
+  Client,
+  RestoredTopic,
+  RestoreOptions,
+  RestorePoint,
+  RestoreReport,
+  TopicRestoreReport,
+} from '@millrace/client'
+import type { tieringModule } from '@millrace/server'
+import { type ClusterOptions, withClient } from '../../connect.ts'
+import { UsageError } from '../../failure.ts'
+import { note, print, printJson, printTable } from '../../output.ts'
+import { parseTimeArgument } from '../../times.ts'
+
+interface Options
+  extends
+    ClusterOptions,
+    Pick<RestoreOptions, 'dryRun' | 'force' | 'allowMissing' | 'maxReplicationFactor' | 'fromSnapshot'> {
+  readonly at?: string
+  readonly list?: boolean
+  readonly topic?: string
+  readonly as?: string
+  readonly isClusterNamed: boolean
+  readonly data?: string
+  readonly nodes?: number
+  readonly port?: number
+}
+
+const REPEAT_PROGRESS_MS = 5000
+
+/** Restores a running, empty cluster, or with --data a local one that it starts, or with --topic one topic. */
+export async function restore(url: string | undefined, options: Options): Promise<void> {
+  const { data, topic, list = false, dryRun = false, maxReplicationFactor } = options
+  checkUsage(url, options)
+  const common = {
+    ...pointTime(options),
+    dryRun,
+    ...(maxReplicationFactor !== undefined && { maxReplicationFactor }),
+    onProgress: progressLines(),
+  }
+  const bucket = url === undefined ? {} : { url }
+  const run = (work: (client: Client) => Promise<void>): Promise<void> =>
+    withClient(options, work, { outlivesReader: true })
+  if (topic !== undefined)
+    return run(async ({ admin }) =>
+      printTopic(await admin.restoreTopic(topic, { ...common, ...bucket, as: options.as ?? topic }), options),
+    )
+  if (list) return listPoints(url, options)
+  if (url === undefined)
+    throw new UsageError('The URL of the bucket is missing.', 'Give the remote.log.storage.url of the lost cluster.')
+  const { force = false, allowMissing = false, fromSnapshot = false } = options
+  const request = { ...common, force, allowMissing, fromSnapshot }
+  if (data !== undefined) return restoreLocally(url, request, { ...options, data })
+  await run(async ({ admin }) => printReport(await admin.restoreCluster(url, request), options))
+}
+
+function checkUsage(url: string | undefined, { data, nodes, port, maxReplicationFactor, topic, as }: Options): void {
+  if (as !== undefined && topic === undefined)
+    throw new UsageError('--as names the copy of one topic.', 'Add --topic NAME.')
+  if (url !== undefined && !/^(s3|file):\/\//.test(url))
+    throw new UsageError(
+      'The URL must begin with s3:// or file://.',
+      'Give the remote.log.storage.url of the lost cluster.',
+    )
+  if (maxReplicationFactor === 0)
+    throw new UsageError('--max-replication-factor: 0 is not allowed.', 'Choose at least 1.')
+  if (data === undefined && (nodes !== undefined || port !== undefined))
+    throw new UsageError(
+      '--nodes and --port are for a local cluster.',
+      'Add --data DIRECTORY, or name a running cluster with --bootstrap.',
+    )
+}
+
+/** The option `at` of the admin API for the text of --at. */
+export function pointTime({ at: text }: { readonly at?: string }): { readonly at?: number } {
+  if (text === undefined) return {}
+  const at = parseTimeArgument(text)
+  if (at >= 0) return { at }
+  throw new UsageError(
+    `--at: "${text}" is not a time.`,
+    'Write it like 2026-01-31T12:00:00Z, "2026-01-31 12:00" or "2 h ago".',
+  )
+}
+
+/** After a disaster there is no cluster to ask, so a URL alone is read directly. */
+async function listPoints(url: string | undefined, options: Options): Promise<void> {
+  if (url !== undefined && !options.isClusterNamed) return printPoints(await readPoints(url), options)
+  await withClient(options, async ({ admin }) =>
+    printPoints(await admin.listRestorePoints(url === undefined ? {} : { url }), options),
+  )
+}
+
+function readPoints(url: string): Promise<readonly RestorePoint[]> {
+  return readBucket(url, ({ previewPoints }, store, timers) => previewPoints(store, timers))
+}
+
+async function restoreLocally(
+  url: string,
+  request: RestoreOptions,
+  options: Options & { readonly data: string },
+): Promise<void> {
+  const { data, nodes = 1, port = 9092, maxReplicationFactor = nodes, json = false } = options
+  // A cluster that was started with a wrong URL would claim that prefix.
+  const report = await readBucket(url, ({ previewRestore }, store, timers) =>
+    previewRestore(store, timers, {
+      maxReplicationFactor,
+      progress: progressLines(),
+      atMs: Number(request.at ?? -1),
+      fromSnapshot: request.fromSnapshot === true,
+    }),
+  )
+  if (options.dryRun === true) return printReport(report, options)
+  const { dev } = await import('../nodes/dev.ts')
+  const fill = async (client: Client): Promise<void> => {
+    printReport(await client.admin.restoreCluster(url, { ...request, maxReplicationFactor }), options)
+    note(
+      `To start this cluster again, set MILLRACE_REMOTE_LOG_STORAGE_URL to the same URL and run: millrace dev --data ${data} --nodes ${nodes}`,
+    )
+  }
+  await dev({
+    data,
+    nodes,
+    port,
+    json,
+    registry: true,
+    topic: report.topics.slice(0, 1).map(({ name }) => name),
+    settings: { 'remote.log.storage.url': url },
+    fill,
+  })
+}
+
+/** Reads the bucket from this process, with its credentials. */
+async function readBucket<T>(
+  url: string,
+  read: (tiering: Awaited<ReturnType<typeof tieringModule.get>>, store: ObjectStore, timers: Timers) => Promise<T>,
+): Promise<T> {
+  const [{ SystemClock, SystemTimers, openObjectStore }, server] = await Promise.all([
+    import('@millrace/runtime'),
+    import('@millrace/server'),
+  ])
+  const tiering = await server.tieringModule.get()
+  const store = openObjectStore(url)
+  try {
+    return await read(tiering, store, new SystemTimers(new SystemClock()))
+  } catch (error) {
+    if (!(error instanceof IoError)) throw error
+    throw new MillraceError('IO_FAILED', `Cannot read ${store.url}: ${error.message}`, {
+      fix: 'Check the URL and the credentials.',
+      cause: error,
+    })
+  } finally {
+    store.close()
+  }
+}
+
+/** Prints each phase when it begins, and its numbers every few seconds. */
+export function progressLines(): (text: string) => void {
+  let shown = { phase: '', atMs: 0 }
+  return (text) => {
+    const phase = text.replace(/\d.*/, '')
+    if (phase === shown.phase && performance.now() - shown.atMs < REPEAT_PROGRESS_MS) return
+    shown = { phase, atMs: performance.now() }
+    note(text)
+  }
+}
+
+function printPoints(points: readonly RestorePoint[], { json }: Options): void {
+  if (json === true) return printJson(points)
+  if (points.length === 0) return note('The bucket has no restore points.')
+  printTable(
+    ['TAKEN-AT', 'AGE', 'OWNER'],
+    points.map(({ takenAt, owner }) => [
+      isoTime(takenAt) ?? 'unknown',
+      durationText(Math.max(0, Date.now() - takenAt)),
+      owner,
+    ]),
+  )
+}
+
+function printTopic(report: TopicRestoreReport, { json }: Options): void {
+  if (json === true) return printJson(report)
+  const { isDryRun, source, name, pointAt, bytes, partitions, notes } = report
+  const action = isDryRun ? 'Dry run: would restore' : 'Restored'
+  print(
+    `${action} ${source.name} (ID ${source.topicId}) as ${name}, from the restore point of ${isoTime(pointAt)}: ${sizeText(bytes)}.\n\n`,
+  )
+  printList('Notes:', notes)
+  printTable(
+    ['PARTITION', 'START', 'END'],
+    partitions.map(({ partition, startOffset, endOffset }) => [partition, startOffset, endOffset]),
+  )
+}
+
+function printReport(report: RestoreReport, { json }: Options): void {
+  if (json === true) return printJson(report)
+  const { counts, topics, loweredOffsets } = report
+  const metadata = [
+    pluralize(topics.length, 'topic'),
+    pluralize(counts.acls, 'ACL'),
+    pluralize(counts.users, 'user'),
+    pluralize(counts.quotas, 'quota'),
+  ]
+  printList(report.isDryRun ? `Dry run: nothing was changed. ${report.url} has:` : `Restored from ${report.url}:`, [
+    report.pointAt === null
+      ? 'a snapshot, not a restore point: only tiered topics have records, and they end at different times'
+      : `the restore point of ${isoTime(report.pointAt)}`,
+    `${metadata.join(', ')}, ${savedText(report.snapshotAt)}`,
+    ...(report.isDryRun && report.pointAt !== null
+      ? ['the groups, transactions and schemas of that time']
+      : [
+          `the offsets of ${pluralize(counts.groups, 'group')}, ${savedText(report.groupsAt)}`,
+          `${pluralize(counts.schemaRecords, 'record')} of the schema registry, ${savedText(report.schemasAt)}`,
+        ]),
+  ])
+  if (topics.length > 0) {
+    printTable(
+      ['TOPIC', 'REPLICAS', 'RESTORED', 'SIZE', 'COMPLETE-UNTIL', 'MISSING', 'COUNTED-AT'],
+      topics.map((topic) => topicRow(topic, report.pointAt)),
+    )
+    const seen = report.lastSeenAt === null ? '' : ` The old cluster was last seen at ${timeText(report.lastSeenAt)}.`
+    print(`\nRESTORED and MISSING count offsets. Records written after COUNTED-AT may be missing too.${seen}\n\n`)
+  }
+  printList(
+    'Missing offsets, which new records will get again:',
+    topics.flatMap(({ name, partitions }) =>
+      partitions
+        .filter(({ missing }) => missing > 0)
+        .map(({ partition, endOffset, missing }) => `${name}-${partition}: ${endOffset} to ${endOffset + missing - 1}`),
+    ),
+  )
+  printList(
+    'Group offsets lowered to the restored end:',
+    loweredOffsets.map(
+      ({ group, topic, partition, from, to }) => `${group}, ${topic}-${partition}: from ${from} to ${to}`,
+    ),
+  )
+  printList('Missing or corrupt in the bucket:', report.damage)
+  printList('Notes:', report.notes)
+}
+
+function topicRow(
+  { name, isInPoint, isTiered, replicationFactor, bytes, partitions }: RestoredTopic,
+  pointAt: number | null,
+): readonly (string | number)[] {
+  const restored = partitions.reduce((sum, { startOffset, endOffset }) => sum + endOffset - startOffset, 0)
+  const missing = partitions.reduce((sum, one) => sum + one.missing, 0)
+  const completeUntil = earliest(
+    isInPoint
+      ? [pointAt]
+      : partitions.map((one) => (one.missing === 0 ? (one.countedAt ?? one.lastTimestamp) : one.lastTimestamp)),
+  )
+  const countedAt = earliest(partitions.map((one) => one.countedAt))
+  return [
+    name,
+    replicationFactor,
+    restored,
+    sizeText(bytes),
+    ...(partitions.some((one) => one.isDamaged)
+      ? ['damaged', 'unknown']
+      : [isInPoint || isTiered ? completeUntil : `empty: not ${pointAt === null ? 'tiered' : 'covered'}`, missing]),
+    countedAt,
+  ]
+}
+
+function earliest(times: readonly (number | null)[]): string {
+  return times.includes(null) ? 'unknown' : timeText(Math.min(...(times as number[])))
+}
+
+function timeText(ms: number): string {
+  return isoTime(ms)?.replace(/\.\d+Z$/, 'Z') ?? 'unknown'
+}
+
+function savedText(atMs: number | null): string {
+  return atMs === null ? 'never saved completely' : `as of ${timeText(atMs)}`
+}
+
+export function printList(title: string, lines: readonly string[]): void {
+  if (lines.length > 0) print(`${[title, ...lines].join('\n  ')}\n\n`)
+}

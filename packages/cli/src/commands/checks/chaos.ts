@@ -1,0 +1,190 @@
+import { createWriteStream, mkdirSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { durationText, nearestName, VERSION } from '@millrace/base'
+import {
+  type ChaosOptions,
+  type ChaosReport,
+  createEnvironment,
+  type Environment,
+  type FaultKind,
+  FAULTS,
+  ownCluster,
+  type ReportFiles,
+  runChaos,
+  summarizeFaults,
+  writeReport,
+} from '@millrace/chaos'
+import { ChaosLine } from '../../chaos-line.ts'
+import { connectionSettings } from '../../client-settings.ts'
+import { commandProcess } from '../../command-process.ts'
+import { withClient } from '../../connect.ts'
+import { UsageError } from '../../failure.ts'
+import { print, printError, printJson, printTable, watchReader } from '../../output.ts'
+import { onShutdownSignal } from '../../signals.ts'
+
+export interface ChaosCommandOptions {
+  readonly minutes: number
+  readonly seed?: number
+  readonly nodes?: number
+  readonly faults?: string
+  readonly in?: 'containers' | 'namespaces' | 'processes'
+  readonly out?: string
+  readonly bootstrap?: string
+  readonly commandConfig?: string
+  readonly containers?: string
+  readonly json?: boolean
+}
+
+const NODES = 3
+const OWN_FAULTS = 'Inject faults into your cluster now, and heal them before this run ends. Ctrl-C stops it early.\n'
+
+/** Runs a cluster and clients under faults, or only the clients against the user's own cluster. The exit code is 1 if something was violated. */
+export async function chaos(given: ChaosCommandOptions): Promise<void> {
+  const isExisting = given.bootstrap !== undefined || given.commandConfig !== undefined
+  const options = isExisting ? { ...given, bootstrap: (await connectionSettings(given)).bootstrap.join() } : given
+  checkCombination(options)
+  const kinds = parseFaultKinds(options.faults)
+  const { seed = Math.floor(Math.random() * 1_000_000) } = options
+  const directory = resolve(options.out ?? `chaos-${new Date().toISOString().slice(0, 19).replaceAll(':', '-')}`)
+  watchReader({ outlivesReader: true })
+  // The first signal stops the faults early; the second exits.
+  const stopping = new AbortController()
+  onShutdownSignal(() => stopping.abort())
+  const environment = await environmentOf(options, directory)
+  let keep = false
+  try {
+    checkPossible(environment, options)
+    keep = true
+    mkdirSync(directory, { recursive: true })
+    printError(`seed ${seed}, ${environment.name}, files in ${directory}\n`)
+    const isWatched = environment.nodes.length === 0
+    if (isWatched) printError(OWN_FAULTS)
+    const running = { environment, kinds: isWatched ? [] : kinds, directory, signal: stopping.signal }
+    const report = await run({ ...options, seed }, running)
+    keep = report.violations.length > 0
+    const files = await writeReport(report, directory)
+    if (options.json === true) printJson(toJson(report, files))
+    else printReport(report, files)
+    if (keep) commandProcess().exitCode = 1
+  } finally {
+    await environment.close({ keep })
+  }
+}
+
+interface RunContext extends Pick<ChaosOptions, 'environment' | 'kinds' | 'signal'> {
+  readonly directory: string
+}
+
+async function run(
+  { minutes, seed, bootstrap }: ChaosCommandOptions & { readonly seed: number },
+  { directory, ...running }: RunContext,
+): Promise<ChaosReport> {
+  const line = new ChaosLine()
+  const log = createWriteStream(join(directory, 'clients.log'))
+  try {
+    return await runChaos({
+      ...running,
+      minutes,
+      seed,
+      version: VERSION,
+      onProgress: line.show,
+      clients: {
+        prefix: bootstrap === undefined ? 'chaos-' : `millrace-chaos-${seed}-`,
+        deletesAll: bootstrap !== undefined,
+        onClientError: (trouble) => {
+          log.write(`${JSON.stringify(trouble)}\n`)
+          if (trouble.client === 'cleanup')
+            printError(`The topics and groups of this run were not all deleted: ${trouble.message}\n`)
+        },
+      },
+    })
+  } finally {
+    line.end()
+    log.end()
+  }
+}
+
+async function environmentOf(options: ChaosCommandOptions, directory: string): Promise<Environment> {
+  const { bootstrap, containers, nodes = NODES, in: kind } = options
+  if (bootstrap === undefined) return createEnvironment({ nodes, directory, ...(kind !== undefined && { kind }) })
+  const connection = await connectionSettings(options)
+  // Containers that are stopped are started. Any other cluster must run already.
+  if (containers === undefined)
+    await withClient(options, (client) => client.admin.describeCluster(), { outlivesReader: true })
+  return ownCluster({ bootstrap: connection.bootstrap, containers: splitList(containers), connection })
+}
+
+function checkCombination({ nodes = NODES, bootstrap, containers, faults, in: kind }: ChaosCommandOptions): void {
+  if (nodes < NODES) throw new UsageError(`${nodes} nodes cannot tolerate a node failure.`, 'Use --nodes 3 or more.')
+  if (bootstrap === undefined && containers !== undefined)
+    throw new UsageError('--containers needs the address of the cluster.', 'Add -b host:port.')
+  if (bootstrap !== undefined && kind !== undefined)
+    throw new UsageError(
+      '--in and --bootstrap cannot be combined: your cluster is already running.',
+      'Use one of them.',
+    )
+  if (bootstrap !== undefined && containers === undefined && faults !== undefined)
+    throw new UsageError(
+      'Millrace cannot inject faults into your cluster.',
+      'Name its containers with --containers, or omit --faults and inject them yourself.',
+    )
+}
+
+function parseFaultKinds(faults: string | undefined): readonly FaultKind[] {
+  if (faults === undefined) return FAULTS
+  const names = splitList(faults)
+  const unknown = names.find((name) => !FAULTS.some((kind) => kind === name))
+  if (unknown === undefined && names.length > 0) return FAULTS.filter((kind) => names.includes(kind))
+  const nearest = unknown === undefined ? null : nearestName(unknown, FAULTS)
+  const hint = nearest === null ? '' : `Did you mean ${nearest}? `
+  throw new UsageError(`--faults: "${unknown ?? ''}" is unknown.`, `${hint}The faults are ${FAULTS.join(', ')}.`)
+}
+
+/** Rejects explicitly requested faults that this environment does not support. */
+function checkPossible(environment: Environment, { faults }: ChaosCommandOptions): void {
+  for (const kind of faults === undefined ? [] : parseFaultKinds(faults)) {
+    const reason = environment.whyUnsupported(kind)
+    if (reason !== null)
+      throw new UsageError(
+        `--faults: ${kind} is not possible in ${environment.name}: ${reason}.`,
+        'Omit it, or use another --in.',
+      )
+  }
+}
+
+function splitList(text = ''): readonly string[] {
+  return text
+    .split(',')
+    .map((one) => one.trim())
+    .filter((one) => one !== '')
+}
+
+function printReport(report: ChaosReport, files: ReportFiles): void {
+  const rows = summarizeFaults(report).map(({ kind, times, seconds, operations, longestStopMs }) => [
+    kind,
+    times,
+    durationText(seconds * 1_000),
+    operations,
+    durationText(longestStopMs),
+  ])
+  if (rows.length > 0) printTable(['FAULT', 'TIMES', 'ACTIVE', 'OPERATIONS', 'LONGEST TIME WITHOUT A WRITE'], rows)
+  for (const [reason, skipped] of Map.groupBy(report.skipped, (one) => one.reason))
+    print(`skipped: ${skipped.map(({ kind }) => kind).join(', ')}, because ${reason}\n`)
+  const { violations } = report
+  print(`\nviolations  ${violations.length === 0 ? 'none' : violations.length}\n`)
+  for (const { message } of violations) print(`\n${message}\n`)
+  print(`\nreport      ${files.page}\n`)
+}
+
+function toJson(report: ChaosReport, files: ReportFiles): object {
+  const violations = report.violations.map(({ invariant, message }) => ({ invariant, message }))
+  const { history } = report
+  return {
+    ...report,
+    history: undefined,
+    operations: history.length,
+    faults: summarizeFaults(report),
+    violations,
+    files,
+  }
+}

@@ -1,0 +1,69 @@
+import { pathToFileURL } from 'node:url'
+import { type App, checkVersion, type Description, type VersionCheck } from '@millrace/streams'
+import { commandProcess } from '../../command-process.ts'
+import { type ClusterOptions, withClient } from '../../connect.ts'
+import { UsageError } from '../../failure.ts'
+import { print, printJson } from '../../output.ts'
+import { readText } from '../../text-encoding.ts'
+
+interface CheckOptions extends ClusterOptions {
+  readonly dropState?: readonly string[]
+}
+
+const FIX =
+  "Give a module that exports the result of streams(), or a .json file with the result of app.describe('json')."
+
+/** Reports whether the applications of a file could start. The exit code is 1 if one could not. */
+export async function checkStreams(file: string, options: CheckOptions): Promise<void> {
+  const programs = await loadPrograms(file)
+  await withClient(
+    options,
+    async (client) => {
+      for (const program of programs) {
+        const check = await checkVersion(client, program, { dropState: options.dropState ?? [] })
+        if (check.outcome === 'refuse') commandProcess().exitCode = 1
+        if (options.json === true) printJson(check)
+        else print(`${formatLines(check).join('\n')}\n`)
+      }
+    },
+    { outlivesReader: true },
+  )
+}
+
+async function loadPrograms(file: string): Promise<Description[]> {
+  let found: unknown[]
+  try {
+    found = file.toLowerCase().endsWith('.json')
+      ? [JSON.parse(readText(file))]
+      : [...new Set(Object.values((await import(pathToFileURL(file).href)) as object))].map((one) =>
+          isApp(one) ? one.describe('json') : null,
+        )
+  } catch (error) {
+    throw new UsageError(`${file} cannot be read: ${(error as Error).message}`, FIX)
+  }
+  const programs = found.filter(isDescription)
+  if (programs.length === 0) throw new UsageError(`${file} has no stream application.`, FIX)
+  return programs
+}
+
+/** The application has its own copy of the library, so `instanceof` would fail. */
+function isApp(value: unknown): value is App {
+  const { describe, topology } = (value ?? {}) as Partial<App>
+  return typeof describe === 'function' && typeof topology === 'function'
+}
+
+function isDescription(value: unknown): value is Description {
+  const { application, parts, globalTables, internalTopics } = (value ?? {}) as Partial<Description>
+  return typeof application === 'string' && [parts, globalTables, internalTopics].every(Array.isArray)
+}
+
+function formatLines({ application, outcome, storedVersion, changes, refusals }: VersionCheck): string[] {
+  if (outcome === 'refuse')
+    return [`${application} would refuse to start:`, ...refusals.flatMap(({ why, fix }) => [`- ${why}`, `  ${fix}`])]
+  if (storedVersion === null)
+    return [`${application} can start. It has not run on this cluster, and begins without state.`]
+  const canResume = `${application} can resume with the state of version ${storedVersion}`
+  return outcome === 'go-on'
+    ? [`${canResume}.`]
+    : [`${canResume}, with changes:`, ...changes.map((change) => `- ${change}`)]
+}

@@ -1,0 +1,75 @@
+import { sizeText } from '@millrace/base'
+import { type ClusterView, finishOngoing, type Plan, planBalance, viewCluster } from '@millrace/operations'
+import { partitionsText, printPlan } from '../../balance/plan-output.ts'
+import {
+  cancelRunning,
+  checkMoveOptions,
+  noteEarlier,
+  type MoveOptions,
+  type MoveRun,
+  runMoves,
+} from '../../balance/run-moves.ts'
+import { withClient } from '../../connect.ts'
+import { note, print, printJson } from '../../output.ts'
+
+/** Moves partitions until each broker has its share of replicas, leaders and data. */
+export async function balance(options: MoveOptions): Promise<void> {
+  checkMoveOptions(options)
+  await withClient(options, async (client) => {
+    if (options.cancel === true) return cancelRunning(client, options, () => true)
+    if (options.dryRun === true) {
+      const view = await viewCluster(client.admin)
+      const plan = planBalance(view.brokers, view.partitions)
+      warnOfSkipped(view, plan)
+      return isBalanced(view, plan) ? nothingToDo(options) : printPlan(plan, view, options.json)
+    }
+    await runMoves(client, options, async (run) => {
+      const view = await finishOngoing(client, run.mover, { waiting: noteEarlier })
+      const plan = planBalance(view.brokers, view.partitions)
+      warnOfSkipped(view, plan)
+      if (isBalanced(view, plan) && run.progress.partitions === 0) return nothingToDo(options)
+      printPlan(plan, view, options.json)
+      await run.mover.balance(plan.moves)
+      report(run, plan, options)
+    })
+  })
+}
+
+/** Whether no partition has to move, and all preferred leaders that can lead do. */
+function isBalanced({ topics }: ClusterView, { moves }: Plan): boolean {
+  const isLed = ({
+    leader,
+    replicas: [first = -1],
+    isr,
+  }: ClusterView['topics'][number]['partitions'][number]): boolean => leader === first || !isr.includes(first)
+  return moves.length === 0 && topics.every((topic) => topic.partitions.every(isLed))
+}
+
+function nothingToDo({ json }: MoveOptions): void {
+  if (json === true) printJson({ event: 'done', movedPartitions: 0, movedBytes: 0 })
+  else print('Nothing to do: replicas, leaders and data are already balanced.\n')
+}
+
+function report({ progress, stop }: MoveRun, { moves }: Plan, { json }: MoveOptions): void {
+  const { partitions: moved, bytes } = progress
+  if (json === true)
+    return printJson({ event: stop.aborted ? 'stopped' : 'done', movedPartitions: moved, movedBytes: bytes })
+  const what = `${partitionsText(moved)} moved, ${sizeText(bytes)} copied`
+  print(stop.aborted ? `Stopped: ${what}.\n` : `The cluster is balanced: ${what}.\n`)
+  if (stop.aborted && moves.length > 0) note('Run the same command again to resume.')
+}
+
+/** Names what stays as it is, and why. */
+function warnOfSkipped({ brokers }: ClusterView, { stuck }: Plan): void {
+  for (const { id, isRunning, isOpen } of brokers)
+    if (!isRunning)
+      note(
+        `Broker ${id} is not running, so its partitions are not moved. Start it. If it is lost: millrace cluster drain ${id} --remove`,
+      )
+    else if (!isOpen)
+      note(
+        `Broker ${id} gets no partitions, because it was drained. To use it again: millrace cluster drain ${id} --cancel`,
+      )
+  for (const { topic, partition, broker } of stuck)
+    note(`${topic}-${partition} has a replica on broker ${broker}, which was removed, and no other broker can take it.`)
+}

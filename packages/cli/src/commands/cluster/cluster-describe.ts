@@ -1,0 +1,77 @@
+import { type ClusterView, viewCluster } from '@millrace/operations'
+import { formatAddress, sizeText } from '@millrace/base'
+import type { Client } from '@millrace/client'
+import { type ClusterOptions, withClient } from '../../connect.ts'
+import { displayName, print, printJson, printTable } from '../../output.ts'
+
+/** Lists the registered brokers with what they store and lead. */
+export async function describeBrokers(options: ClusterOptions): Promise<void> {
+  await withClient(options, async ({ admin }) => {
+    const view = await viewCluster(admin)
+    const rows = await Promise.all(
+      view.brokers.map(async (broker) => ({
+        ...describeBroker(view, broker),
+        ...(broker.isRunning ? await fetchReport(admin, broker.id) : NO_REPORT),
+      })),
+    )
+    if (options.json === true) for (const row of rows) printJson(row)
+    else
+      printTable(
+        ['BROKER', 'ADDRESS', 'STATE', 'RACK', 'REPLICAS', 'LEADERS', 'SIZE', 'VERSION'],
+        rows.map(({ broker, address, state, rack, replicas, leaders, bytes, version }) => [
+          broker,
+          address,
+          state,
+          rack ?? '-',
+          replicas,
+          leaders,
+          bytes === null ? '-' : sizeText(bytes),
+          version ?? '-',
+        ]),
+      )
+    const name = rows.find((row) => row.clusterName !== undefined)?.clusterName
+    if (options.json !== true && name !== undefined) print(`\nCluster name: ${displayName(name)}\n`)
+    const balancing = rows.find((row) => row.balancing !== undefined)?.balancing
+    if (options.json !== true && balancing !== undefined) print(`\nAutomatic balancing: ${balancing}\n`)
+  })
+}
+
+/** What a broker reports among its settings. */
+interface Report {
+  /** Null for a broker that does not report it, such as one of Apache Kafka. */
+  readonly version: string | null
+  /** Missing while automatic balancing is off. */
+  readonly balancing?: string
+  readonly clusterName?: string
+}
+
+const NO_REPORT: Report = { version: null }
+
+async function fetchReport(admin: Client['admin'], broker: number): Promise<Report> {
+  const settings = await admin.brokerConfigs(broker).catch(() => [])
+  const valueOf = (wanted: string): string | null => settings.find(({ name }) => name === wanted)?.value ?? null
+  const balancing = valueOf('auto.balance.status')
+  const clusterName = valueOf('cluster.name')
+  return {
+    version: valueOf('millrace.version'),
+    ...(balancing !== null && { balancing }),
+    ...(clusterName && { clusterName }),
+  }
+}
+
+function describeBroker({ topics, logDirs }: ClusterView, broker: ClusterView['brokers'][number]) {
+  const { id, host, port, rack, isRunning, isOpen } = broker
+  const partitions = topics.flatMap((topic) => topic.partitions)
+  const own = logDirs.filter((one) => one.broker === id)
+  const stored = own.flatMap(({ replicas }) => replicas).reduce((sum, { bytes }) => sum + bytes, 0)
+  return {
+    broker: id,
+    address: formatAddress({ host, port }),
+    state: !isRunning ? 'stopped' : isOpen ? 'running' : 'cordoned',
+    rack,
+    replicas: partitions.filter(({ replicas }) => replicas.includes(id)).length,
+    leaders: partitions.filter(({ leader }) => leader === id).length,
+    /** Null if the broker does not respond. */
+    bytes: own.length === 0 ? null : stored,
+  }
+}

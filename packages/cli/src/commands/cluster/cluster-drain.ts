@@ -1,0 +1,163 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import {
+  checkEmpty,
+  checkUncordoned,
+  type ClusterView,
+  planDrainOrThrow,
+  drainWarnings,
+  emptyBroker,
+  LONG_TIMEOUT,
+  type Plan,
+  quorumMembers,
+  rejectHidden,
+  toleranceText,
+  stopAdvice,
+  uncordon,
+  viewCluster,
+  readQuorumStatus,
+  quorumWithout,
+} from '@millrace/operations'
+import { sizeText } from '@millrace/base'
+import type { Client } from '@millrace/client'
+import { partitionsText, printPlan } from '../../balance/plan-output.ts'
+import {
+  cancelRunning,
+  checkMoveOptions,
+  noteEarlier,
+  type MoveOptions,
+  type MoveRun,
+  runMoves,
+} from '../../balance/run-moves.ts'
+import { withClient } from '../../connect.ts'
+import { UsageError } from '../../failure.ts'
+import { note, print, printJson } from '../../output.ts'
+import { WaitingLine } from '../../waiting-line.ts'
+
+interface DrainOptions extends MoveOptions {
+  /** Unregisters the broker when it has stopped. */
+  readonly remove?: boolean
+}
+
+const POLL_INTERVAL_MS = 500
+/** A broker is treated as stopped once it is missing from this many consecutive responses. */
+const STOPPED_POLLS = 5
+
+/** Moves all replicas and leaderships off a broker. */
+export async function drain(id: number, options: DrainOptions): Promise<void> {
+  checkMoveOptions(options)
+  if (options.remove === true && (options.cancel === true || options.dryRun === true))
+    throw new UsageError('--remove cannot be combined with --cancel or --dry-run.', 'Use one of them.')
+  await withClient(options, async (client) => {
+    const view = await viewCluster(client.admin)
+    const broker = view.brokers.find((one) => one.id === id)
+    if (broker === undefined)
+      throw new UsageError(
+        `Broker ${id} is not registered.`,
+        `The brokers are ${view.brokers.map((one) => one.id).join(', ')}.`,
+      )
+    if (options.cancel === true) return cancel(client, id, options)
+    await rejectHidden(client, view, id)
+    const plan = planDrainOrThrow(view, id)
+    for (const warning of drainWarnings(view, plan)) note(warning)
+    if (options.dryRun === true) return printPlan(plan, view, options.json)
+    const isVoter = options.remove === true && (await announceRemoval(client, id))
+    // Done before the user is asked to stop the node: without it, the remaining voters may lack the majority needed to remove it.
+    const emptied = async (): Promise<boolean> => {
+      if (isVoter) await removeVoter(client, { id, options })
+      return options.remove === true || mayStop(client, id)
+    }
+    const stop = await runMoves(client, options, (run) => moveAllReplicas(client, { run, id, options, emptied }))
+    if (!stop.aborted && options.remove === true) await remove(client, { stop, id, options })
+  })
+}
+
+interface Drain {
+  readonly id: number
+  readonly options: DrainOptions
+}
+
+interface DrainContext extends Drain {
+  readonly run: MoveRun
+  /** Called when the broker has no partitions. Returns whether it may be stopped. */
+  emptied(): Promise<boolean>
+}
+
+/** Moves partitions until the broker has none, also those that were created meanwhile. */
+async function moveAllReplicas(client: Client, { run, id, options, emptied }: DrainContext): Promise<void> {
+  const { mover, progress, stop } = run
+  const planned = (plan: Plan, view: ClusterView): void => {
+    progress.endLine()
+    printPlan(plan, view, options.json)
+  }
+  await emptyBroker(client, { id, mover, stop, planned, waiting: noteEarlier })
+  progress.endLine()
+  const canStop = !stop.aborted && (await emptied())
+  const { partitions: movedPartitions, bytes: movedBytes } = progress
+  if (options.json === true)
+    return printJson({ event: stop.aborted ? 'stopped' : 'drained', broker: id, movedPartitions, movedBytes })
+  const what = `${partitionsText(movedPartitions)} moved, ${sizeText(movedBytes)} copied`
+  if (!stop.aborted) {
+    const done = movedPartitions === 0 ? '' : `: ${what}`
+    return print(`Broker ${id} has no partitions${done}.${canStop ? ' It can be stopped.' : ''}\n`)
+  }
+  print(`Stopped: ${what}.\n`)
+  note(`Run the same command again to resume, or undo the drain with: millrace cluster drain ${id} --cancel`)
+}
+
+async function mayStop({ admin }: Client, id: number): Promise<boolean> {
+  const advice = stopAdvice(await readQuorumStatus(admin), id)
+  if (advice.warning !== null) note(advice.warning)
+  return advice.mayStop
+}
+
+/** Explains the effect of removing a node that is also a controller, and returns whether it is one. */
+async function announceRemoval({ admin }: Client, id: number): Promise<boolean> {
+  const rest = quorumWithout(await readQuorumStatus(admin), id)
+  if (rest === null) return false
+  const voting = rest.voters.length === 1 ? '1 controller votes' : `${rest.voters.length} controllers vote`
+  note(`Node ${id} is also a controller and loses its vote. Then ${voting}, of which ${toleranceText(rest)}.`)
+  return true
+}
+
+async function removeVoter({ admin }: Client, { id, options }: Drain): Promise<void> {
+  const voter = (await admin.quorum.describe()).voters.find((one) => one.id === id)
+  if (voter === undefined) return
+  await admin.quorum.removeVoter({ id, directoryId: voter.directoryId }, LONG_TIMEOUT)
+  if (options.json === true) printJson({ event: 'voteRemoved', broker: id })
+  note(`Node ${id} is no longer a voter. To undo that: millrace quorum add-controller ${id}`)
+}
+
+/** Waits until the broker has stopped, and unregisters it. */
+async function remove({ admin }: Client, { stop, id, options }: Drain & { readonly stop: AbortSignal }): Promise<void> {
+  const isRunning = async (): Promise<boolean> =>
+    (await admin.describeCluster(LONG_TIMEOUT)).brokers.some((broker) => broker.id === id)
+  const waiting = (await isRunning()) ? new WaitingLine(`Waiting for you to stop broker ${id}`) : null
+  // A broker that only lost its connection for a moment is not stopped.
+  for (let polls = 0; polls < STOPPED_POLLS && !stop.aborted; polls = (await isRunning()) ? 0 : polls + 1)
+    await sleep(POLL_INTERVAL_MS)
+  waiting?.end()
+  if (stop.aborted) return note(`Broker ${id} is still registered.`)
+  await checkEmpty({ admin }, id)
+  await admin.unregisterBroker(id, LONG_TIMEOUT)
+  if (options.json === true) printJson({ event: 'removed', broker: id })
+  else print(`Removed broker ${id} from the cluster.\n`)
+}
+
+async function cancel(client: Client, id: number, options: DrainOptions): Promise<void> {
+  // First, so that a drain that is still running ends instead of starting the moves again.
+  const isOpen = await uncordon(client, id)
+  await cancelRunning(client, options, ({ replicas, to }) => replicas.includes(id) && !to.includes(id))
+  if (!isOpen) return note(`Broker ${id} could not be uncordoned. Run this again when it is running.`)
+  await checkUncordoned(client, id)
+  if (options.json === true) printJson({ event: 'open', broker: id })
+  else print(`Broker ${id} accepts new partitions again.\n`)
+  note('To move existing partitions to it: millrace cluster balance')
+  if (await isObserver(client, id))
+    note(`Node ${id} is a controller but not a voter. To add it: millrace quorum add-controller ${id}`)
+}
+
+/** Whether the node is a controller that could vote. Its removal may have been interrupted after it had lost its vote. */
+async function isObserver({ admin }: Client, id: number): Promise<boolean> {
+  const members = await admin.quorum.describe().then(quorumMembers, () => [])
+  return members.some((one) => one.id === id && one.role === 'observer' && one.address !== null)
+}

@@ -1,0 +1,135 @@
+import { formatAddress } from '@millrace/base'
+import { type BrokerDescription, type Client, type ConnectionOptions, findAuthorizationError } from '@millrace/client'
+import {
+  checkAddresses,
+  type ActivityReport,
+  checkBackups,
+  checkBucket,
+  checkCertificates,
+  checkClocks,
+  checkControllers,
+  checkDisks,
+  checkPartitions,
+  checkPermissions,
+  type CheckResult,
+  checkRequests,
+  checkSettings,
+  checkTopics,
+  checkVersions,
+  messageAndCommand,
+  type NodeReport,
+} from '@millrace/diagnostics'
+import { connectionSettings } from '../../client-settings.ts'
+import { commandProcess } from '../../command-process.ts'
+import { type ClusterOptions, withClient } from '../../connect.ts'
+import { httpAccess, httpGet } from '../../http-access.ts'
+import { httpEndpoints, type HttpEndpoint } from '../../http-endpoints.ts'
+import { wrapText, print, printJson, displayName, terminalWidth } from '../../output.ts'
+import { checkRetries, type RetryCheckOptions } from '../../waiting-retries.ts'
+
+const TIMEOUT_MS = 3_000
+
+const MARKS = { ok: 'ok     ', warning: 'WARNING', problem: 'PROBLEM' } as const
+/** The width of the longest name of a check. */
+const CHECK_WIDTH = 'certificates'.length
+
+/** Checks a cluster as its clients see it. The exit code is 1 if there is a problem; warnings do not change it. */
+export async function doctor(options: ClusterOptions): Promise<void> {
+  const findings = await runChecks(options, { errorMessages: true })
+  for (const finding of findings) {
+    if (options.json === true) printJson(finding)
+    else print(formatResult(finding))
+  }
+  if (findings.some(({ severity }) => severity === 'problem')) commandProcess().exitCode = 1
+}
+
+/** Without a certificate that the client accepts, nothing else can be examined. */
+export async function runChecks(
+  options: ClusterOptions,
+  details: RetryCheckOptions = {},
+): Promise<readonly CheckResult[]> {
+  const connection = await connectionSettings(options)
+  const certificates = await certificatesAt(connection.bootstrap, connection)
+  if (certificates.some(({ severity }) => severity === 'problem')) return certificates
+  return withClient(options, (client) => examine(client, connection, details))
+}
+
+async function certificatesAt(
+  addresses: readonly string[],
+  { tls }: ConnectionOptions,
+): Promise<readonly CheckResult[]> {
+  return tls ? checkCertificates(addresses, tls === true ? {} : tls) : []
+}
+
+async function examine(
+  client: Client,
+  connection: ConnectionOptions,
+  details: RetryCheckOptions,
+): Promise<readonly CheckResult[]> {
+  const { clusterId, brokers } = await client.admin.describeCluster({ includeFenced: true })
+  const running = brokers.filter(({ fenced }) => !fenced)
+  const addresses = await checkAddresses(running, clusterId, connection)
+  const reports = httpAccess(connection).then(async (access) => fetchNodeReports(await httpEndpoints(client, access)))
+  const settings = fetchSettings(client, running)
+  // Without these reports and settings the free space is known all the same.
+  const ofDisks = async () => ({
+    settings: await settings.catch(() => new Map()),
+    metrics: new Map((await reports.catch(() => [])).map(({ node, metrics }) => [node, metrics])),
+  })
+  const checks: readonly (readonly [CheckResult['check'], () => Promise<readonly CheckResult[]>])[] = [
+    ['certificates', async () => certificatesAt(running.map(formatAddress), connection)],
+    ['controllers', () => checkControllers(client.admin)],
+    ['partitions', () => checkPartitions(client.admin, brokers)],
+    ['topics', async () => checkTopics(client.admin, await ofDisks())],
+    ['versions', async () => checkVersions(await client.admin.features.describe())],
+    ['disks', async () => checkDisks(await client.admin.logDirs.describe(), await ofDisks())],
+    ['requests', async () => checkRequests(await reports)],
+    ['retries', async () => checkRetries(client, await reports, details)],
+    ['bucket', async () => checkBucket(await ofDisks())],
+    ['backups', async () => checkBackups(await ofDisks())],
+    ['settings', async () => checkSettings(await settings)],
+    ['clocks', async () => checkClocks(await reports)],
+    ['permissions', () => checkPermissions(client.admin)],
+  ]
+  return [...addresses, ...(await Promise.all(checks.map(([check, run]) => run().catch(notChecked(check))))).flat()]
+}
+
+async function fetchSettings({ admin }: Client, brokers: readonly BrokerDescription[]) {
+  return new Map(await Promise.all(brokers.map(async ({ id }) => [id, await admin.brokerConfigs(id)] as const)))
+}
+
+/** A broker that cannot be reached prevents only some of the other checks. */
+function notChecked(check: CheckResult['check']): (error: Error) => readonly CheckResult[] {
+  return (error) => {
+    const denial = findAuthorizationError(error)
+    const { message, fix } =
+      denial === null ? { message: error.message, fix: 'Fix the other problems first.' } : messageAndCommand(denial)
+    return [{ check, severity: 'warning', message: `Not checked: ${message}`, fix }]
+  }
+}
+
+function formatResult({ check, severity, message, fix }: CheckResult): string {
+  const start = `${MARKS[severity]} ${check.padEnd(CHECK_WIDTH)} `
+  const advice = fix === null ? '' : `${' '.repeat(start.length)}${displayName(fix)}\n`
+  // The hint may contain a command to copy, which wrapping would break.
+  const lines = wrapText(displayName(message), terminalWidth() - start.length, [' '])
+  return `${start}${lines.join(`\n${' '.repeat(start.length)}`)}\n${advice}`
+}
+
+/** Never rejects: a node that does not respond has a report without a clock, and no metrics. */
+function fetchNodeReports(
+  endpoints: readonly HttpEndpoint[],
+): Promise<readonly (NodeReport & ActivityReport & HttpEndpoint & { readonly metrics: string })[]> {
+  return Promise.all(
+    endpoints.map(async (endpoint) => {
+      const { url, access } = endpoint
+      const get = async (path: string) =>
+        url === null ? null : httpGet(`${url}${path}`, access, TIMEOUT_MS).catch(() => null)
+      const sentMs = Date.now()
+      const there = Date.parse((await get('/readyz'))?.date ?? '')
+      const aheadMs = Number.isNaN(there) ? null : there - (sentMs + Date.now()) / 2
+      const [metrics, activity = null] = aheadMs === null ? [] : await Promise.all([get('/metrics'), get('/activity')])
+      return { ...endpoint, aheadMs, metrics: metrics?.body ?? '', activity }
+    }),
+  )
+}

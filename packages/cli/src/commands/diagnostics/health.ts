@@ -1,0 +1,71 @@
+import { formatAddress, pluralize, MillraceError } from '@millrace/base'
+import { type NodeConfig, usesHttps } from '@millrace/server'
+import { type ClusterOptions, withClient } from '../../connect.ts'
+import { httpGet } from '../../http-access.ts'
+import { nodeSettings } from '../../node-settings.ts'
+import { print, printJson } from '../../output.ts'
+
+interface HealthOptions extends ClusterOptions {
+  /** The properties file of a node on this machine, to check that node alone. */
+  readonly config?: string
+  /** Whether the arguments say which brokers to ask. Environment variables are for the cluster of all commands, not for the node in `config`. */
+  readonly hasAddress: boolean
+}
+
+interface Readiness {
+  readonly ready: boolean
+  readonly reasons: readonly { readonly message: string }[]
+}
+
+const TIMEOUT_MS = 4_000
+
+/** Succeeds if a broker responds; with `--config` if the node with these settings is ready. */
+export async function health(options: HealthOptions): Promise<void> {
+  const { config } = options
+  const node = config === undefined ? null : nodeSettings({ config })
+  const listener = node?.settings.get('http.listener')?.value ?? ''
+  const scheme = node !== null && node.config !== null && usesHttps(node.config) ? 'https' : 'http'
+  if (listener !== '') return nodeHealth(`${scheme}://${listener.trim()}`, options.json === true)
+  const bootstrap = options.hasAddress ? undefined : plainAddress(node?.config)
+  await withClient(bootstrap === undefined ? options : { bootstrap }, async ({ admin }) => {
+    const { clusterId, controllerId, brokers } = await admin.describeCluster()
+    if (options.json === true) printJson({ clusterId, controllerId, brokers: brokers.length })
+    else
+      print(
+        `Cluster ${clusterId}: ${pluralize(brokers.length, 'broker')} ${brokers.length === 1 ? 'serves' : 'serve'} clients.\n`,
+      )
+  })
+}
+
+/** Where a client on this machine can reach a node without an HTTP endpoint, if that needs no further settings. */
+function plainAddress(node: NodeConfig | null | undefined): string | undefined {
+  const listener = node?.listeners.find(({ securityProtocol }) => securityProtocol === 'PLAINTEXT')
+  if (listener === undefined) return undefined
+  const { host, port } = listener.bind
+  return formatAddress({ host: ['', '0.0.0.0', '::'].includes(host) ? '127.0.0.1' : host, port })
+}
+
+async function nodeHealth(endpoint: string, json: boolean): Promise<void> {
+  const readiness = await fetchReadiness(
+    `${endpoint.replace(/(?<=:\/\/)(0\.0\.0\.0|\[::\])?(?=:\d+$)/, '127.0.0.1')}/readyz`,
+  )
+  if (json) printJson(readiness)
+  else if (readiness.ready) print('The node is ready.\n')
+  if (readiness.ready) return
+  throw new MillraceError('UNREACHABLE', readiness.reasons.map(({ message }) => message).join('\n'), {
+    fix: 'Wait, or check the node log.',
+  })
+}
+
+async function fetchReadiness(url: string): Promise<Readiness> {
+  try {
+    // The certificate need not name the address inside the machine, and nothing secret is sent.
+    const { body } = await httpGet(url, { tls: { rejectUnauthorized: false }, authorization: null }, TIMEOUT_MS)
+    return JSON.parse(body) as Readiness
+  } catch (error) {
+    throw new MillraceError('UNREACHABLE', `The node does not respond at ${url}.`, {
+      cause: error,
+      fix: 'Check that it is running, and check its log.',
+    })
+  }
+}

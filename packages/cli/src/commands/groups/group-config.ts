@@ -1,0 +1,46 @@
+import type { Admin } from '@millrace/client'
+import { type ClusterOptions, withClient } from '../../connect.ts'
+import { UsageError } from '../../failure.ts'
+import { note, print, printJson, printTable, displayName } from '../../output.ts'
+import { parseChanges, previewChanges, type SettingOptions } from '../../setting-changes.ts'
+
+const LOOKUP_TIMEOUT_MS = 3_000
+
+/** Shows all settings of a group, which need not exist. */
+export async function showGroupConfig(name: string, options: ClusterOptions): Promise<void> {
+  await withClient(options, async ({ admin }) => {
+    const [entries = []] = await admin.configs.describe([{ type: 'group', name }], { documentation: false })
+    const settings = entries.toSorted((a, b) => (a.name < b.name ? -1 : 1))
+    if (options.json === true)
+      for (const { name: key, value, source } of settings) printJson({ group: name, key, value, source })
+    else
+      printTable(
+        ['SETTING', 'VALUE', 'SOURCE'],
+        settings.map(({ name: key, value, source }) => [key, value === null || value === '' ? '-' : value, source]),
+      )
+    await warnIfUnknown(admin, name)
+  })
+}
+
+/** Changes all given settings of a group or none. The group need not exist. */
+export async function alterGroup(name: string, options: ClusterOptions & SettingOptions): Promise<void> {
+  const changes = parseChanges(options)
+  if (Object.keys(changes).length === 0)
+    throw new UsageError('There is nothing to change.', 'Use --config key=value or --delete-config key.')
+  await withClient(options, async ({ admin }) => {
+    const preview = await previewChanges(admin, { type: 'group', name }, changes)
+    await admin.configs.alter([{ type: 'group', name, changes }])
+    if (options.json === true) printJson({ group: name, configs: changes })
+    else print(`Changed group ${displayName(name)}.\n${preview}`)
+    await warnIfUnknown(admin, name)
+  })
+}
+
+/** Settings need neither the coordinator of the group nor the permission to describe it, so a failed lookup is not an error. */
+async function warnIfUnknown(admin: Admin, name: string): Promise<void> {
+  const [group] = await admin.groups.describe([name], { timeoutMs: LOOKUP_TIMEOUT_MS }).catch(() => [])
+  if (group?.state === 'Dead')
+    note(
+      `There is no group ${displayName(name)} yet. The settings apply when it starts. List the groups: millrace group list.`,
+    )
+}

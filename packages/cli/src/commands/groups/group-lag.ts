@@ -1,0 +1,247 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { pluralize, durationText, MillraceError } from '@millrace/base'
+import { retryTopic } from '@millrace/client'
+import type { WaitingRetries } from '@millrace/client/internal'
+import {
+  type GroupLag,
+  type GroupRebalances,
+  type GroupSummary,
+  type LagStatus,
+  lastErrorText,
+  type RebalanceCause,
+  type RebalanceMove,
+  releaseCommand,
+  waitingRetriesText,
+  withErrorMessages,
+} from '@millrace/diagnostics'
+import { connectionSettings } from '../../client-settings.ts'
+import { type ClusterOptions, withClient } from '../../connect.ts'
+import { httpAccess } from '../../http-access.ts'
+import { getJson, type HttpEndpoint, httpEndpoints, HttpRejection, namedEndpoints } from '../../http-endpoints.ts'
+import { note, print, printError, printJson, printTable, displayName, watchReader } from '../../output.ts'
+import { withProgramName } from '../../program-name.ts'
+import { secondsCell } from '../../times.ts'
+import { reportedRetries } from '../../waiting-retries.ts'
+
+export interface LagOptions extends ClusterOptions {
+  /** The HTTP endpoints to use instead of those that the brokers report. */
+  readonly http?: string
+}
+
+/** A group has the field only while retries wait. */
+type WithRetries<T> = T & { readonly retries: WaitingRetries | undefined }
+
+/** Shows the lag of all groups, one per line, or the partitions of the given groups, with the time until retention deletes unread records. */
+export async function groupLag(names: readonly string[], options: LagOptions): Promise<void> {
+  const endpoints = await findEndpoints(options)
+  if (names.length === 0) return showAll(endpoints, options)
+  const retries = await findRetries(endpoints, names, options)
+  for (const name of new Set(names)) {
+    const group = { ...(await fetchGroup<GroupLag>(endpoints, name, '')), retries: retries.get(name) }
+    if (options.json === true) printJson(group)
+    else showGroup(group)
+  }
+}
+
+/** Shows the last rebalances of a group: cause, duration, and the partitions that moved. */
+export async function groupRebalances(name: string, options: LagOptions & { readonly moves?: boolean }): Promise<void> {
+  const response = await fetchGroup<GroupRebalances>(await findEndpoints(options), name, '/rebalances')
+  if (options.json === true) return printJson(response)
+  const { group, state, watchedSince, count, totalMs, reasons, rebalances } = response
+  const kinds = Object.entries(reasons).map(([reason, times]) => `${reason} ${times}`)
+  const sum = count === 0 ? 'no rebalances' : `${pluralize(count, 'rebalance')}, ${durationText(totalMs)} in all`
+  print(
+    `${displayName(group)} is ${state}; ${sum} since ${watchedSince}${count === 0 ? '' : `: ${kinds.join(', ')}`}\n`,
+  )
+  if (rebalances.length === 0) return
+  print('\n')
+  printTable(
+    ['STARTED', 'GENERATION', 'TOOK', 'MEMBERS', 'MOVED', 'CAUSE'],
+    rebalances.map((one) => [
+      one.startedAt,
+      one.generation,
+      durationText(one.durationMs),
+      one.members,
+      one.moved ?? '-',
+      causesText(one.causes),
+    ]),
+  )
+  if (options.moves === true) for (const { generation, moves } of rebalances) printMoves(generation, moves)
+}
+
+function printMoves(generation: number, moves: readonly RebalanceMove[]): void {
+  if (moves.length === 0) return
+  print(`\nGeneration ${generation} moved\n`)
+  for (const { topic, partitions, from, to } of moves)
+    print(
+      `  ${topic ?? 'a deleted topic'}:${partitions.join(',')} from ${displayName(from ?? 'nobody')} to ${displayName(to)}\n`,
+    )
+}
+
+const MAX_CAUSES_SHOWN = 4
+
+function causesText(causes: readonly RebalanceCause[]): string {
+  const shown = causes.slice(0, MAX_CAUSES_SHOWN).map(({ reason, clientId, memberId, detail }) => {
+    const who = clientId === '' ? memberId : clientId
+    return `${who === '' ? '' : `${who} `}${reason}${detail === '' ? '' : ` (${detail})`}`
+  })
+  const more = causes.length - shown.length
+  return more > 0 ? `${shown.join(', ')} and ${more} more` : shown.join(', ')
+}
+
+async function findEndpoints(options: LagOptions): Promise<readonly HttpEndpoint[]> {
+  if (options.http === undefined)
+    return withClient(options, async (client, connection) => httpEndpoints(client, await httpAccess(connection)))
+  watchReader({ outlivesReader: false })
+  return namedEndpoints(options.http, await httpAccess(await connectionSettings(options)))
+}
+
+/** The waiting retries by group. With `--http` there is no connection to the brokers, which have the error messages. */
+async function findRetries(
+  endpoints: readonly HttpEndpoint[],
+  groups: readonly string[],
+  options: LagOptions,
+): Promise<ReadonlyMap<string, WaitingRetries>> {
+  if (groups.length === 0) return new Map()
+  const {
+    byTopic,
+    failures: [failure],
+  } = await reportedRetries(endpoints)
+  if (failure !== undefined) note(`Waiting retries may be missing. ${failure.message}`)
+  const waiting = groups.flatMap((group) => {
+    const retries = byTopic.get(retryTopic(group))
+    return retries === undefined || retries.waiting === 0 ? [] : { ...retries, group }
+  })
+  const hasMessages = waiting.length > 0 && options.http === undefined
+  const found = hasMessages ? await withClient(options, (client) => withErrorMessages(client, waiting)) : waiting
+  return new Map(found.map((retries) => [retries.group, retries]))
+}
+
+/** Each node reports the groups that it coordinates. If a node does not respond, the groups of the others are shown before the error. */
+async function showAll(endpoints: readonly HttpEndpoint[], options: LagOptions): Promise<void> {
+  const responses = await Promise.allSettled(
+    endpoints.map((endpoint) => getJson<{ readonly groups: readonly GroupSummary[] }>(endpoint, '/groups')),
+  )
+  const summaries = responses
+    .flatMap((response) => (response.status === 'fulfilled' ? response.value.groups : []))
+    .toSorted((a, b) => (a.group < b.group ? -1 : 1))
+  const responding = endpoints.filter((_, at) => responses[at]?.status === 'fulfilled')
+  const retries = await findRetries(
+    responding,
+    summaries.map(({ group }) => group),
+    options,
+  )
+  const groups = summaries.map((summary) => ({ ...summary, retries: retries.get(summary.group) }))
+  const failed = responses.filter((one) => one.status === 'rejected').map(({ reason }) => reason as MillraceError)
+  const [first] = failed
+  if (options.json === true) for (const group of groups) printJson(group)
+  else if (groups.length > 0) printSummaries(groups)
+  else if (first === undefined) printError('There are no groups.\n')
+  if (first === undefined) return
+  throw new MillraceError('UNREACHABLE', failed.map(({ message }) => message).join('\n'), {
+    cause: first,
+    fix: first.fix ?? '',
+  })
+}
+
+const SUMMARY = ['GROUP', 'STATE', 'MEMBERS', 'STATUS', 'LAG', 'MAX-LAG', 'BEHIND', 'RETENTION-IN', 'REBALANCES']
+
+function summaryCells(group: GroupSummary): readonly (string | number)[] {
+  const { state, members, status, sumLag, maxLag, maxLagSeconds, rebalances } = group
+  return [
+    group.group,
+    state,
+    members,
+    status,
+    sumLag ?? '-',
+    maxLag ?? '-',
+    secondsCell(maxLagSeconds),
+    retentionText(group),
+    rebalances,
+  ]
+}
+
+/** A failed record no longer counts as lag, so the retries follow the table. */
+function printSummaries(groups: readonly WithRetries<GroupSummary>[]): void {
+  printTable(SUMMARY, groups.map(summaryCells))
+  const nowMs = Date.now()
+  for (const { group, retries } of groups) {
+    if (retries === undefined) continue
+    const inMs = (retries.nextDueMs ?? 0) - nowMs
+    const next = inMs > 0 ? `the next in ${durationText(inMs)}` : 'and the next is due now'
+    print(`\n${displayName(group)} ${waitingRetriesText(retries)}, ${next}.\n`)
+    print(`  ${displayName(lastErrorText(retries, nowMs))}\n`)
+    print(`  To retry all now: ${withProgramName(releaseCommand(retries.topic))}\n`)
+  }
+}
+
+function showGroup(group: WithRetries<GroupLag>): void {
+  printSummaries([group])
+  print('\n')
+  const titles = [
+    'TOPIC',
+    'PARTITION',
+    'STATUS',
+    'OFFSET',
+    'LOG-END',
+    'LAG',
+    'BEHIND',
+    'RETENTION-IN',
+    'CLIENT-ID',
+    'HOST',
+  ]
+  const rows = group.partitions.map((one) => [
+    one.topic,
+    one.partition,
+    one.status,
+    one.offset,
+    one.logEnd ?? '-',
+    one.lag ?? '-',
+    secondsCell(one.lagSeconds),
+    retentionText(one),
+    one.clientId ?? '-',
+    one.host ?? '-',
+  ])
+  printTable(titles, rows)
+  print('\n')
+}
+
+/** The time until retention deletes unread records. */
+function retentionText({ secondsToRetention, losesRecords }: LagStatus): string {
+  if (losesRecords === false) return 'never'
+  return secondsToRetention === 0 ? 'passed' : secondsCell(secondsToRetention)
+}
+
+const MAX_ATTEMPTS = 10
+const PAUSE_MS = 300
+
+/** Asks the coordinator of the group. Waits if it is still loading or has not been elected yet. */
+async function fetchGroup<T>(endpoints: readonly HttpEndpoint[], name: string, what: string): Promise<T> {
+  const path = `/groups/${encodeURIComponent(name)}${what}`
+  for (let tries = 1; ; tries++) {
+    try {
+      return await fetchFromCoordinator<T>(endpoints, path)
+    } catch (error) {
+      const waits = error instanceof HttpRejection && /^COORDINATOR_|^NOT_COORDINATOR/.test(error.error)
+      if (!waits || tries === MAX_ATTEMPTS) throw error
+      await sleep(PAUSE_MS)
+    }
+  }
+}
+
+async function fetchFromCoordinator<T>(endpoints: readonly HttpEndpoint[], path: string): Promise<T> {
+  let failure: unknown = new MillraceError('UNREACHABLE', 'The cluster has no running brokers.')
+  for (const endpoint of endpoints) {
+    try {
+      return await getJson<T>(endpoint, path)
+    } catch (error) {
+      failure = error
+      if (!(error instanceof HttpRejection) || error.coordinator === null) continue
+      // Prefers the address that this machine has used already: the one that the node reports may be reachable only for other nodes.
+      const { coordinator } = error
+      const known = endpoints.find(({ node }) => node === coordinator.node)
+      return getJson<T>(known ?? { ...coordinator, access: endpoint.access }, path)
+    }
+  }
+  throw failure
+}

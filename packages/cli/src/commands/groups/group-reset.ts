@@ -1,0 +1,206 @@
+import { commandText, MillraceError, pluralize, sum } from '@millrace/base'
+import type { Admin, GroupDescription, NewOffset, TopicPartition } from '@millrace/client'
+import { planOffsets } from '@millrace/operations'
+import { confirm, type ConfirmOptions } from '../../confirm.ts'
+import { type ClusterOptions, withClient } from '../../connect.ts'
+import { UsageError } from '../../failure.ts'
+import { kafkaLines, print, printError, printJson, displayName } from '../../output.ts'
+import { boundaryOffsets, partitionText as text, unavailableError } from '../../boundary-offsets.ts'
+import { changeLine } from '../../setting-changes.ts'
+import {
+  type Scope,
+  type ScopeOptions,
+  parseScope,
+  type Target,
+  type TargetOptions,
+  parseTarget,
+} from './group-targets.ts'
+
+interface ResetOptions extends ClusterOptions, TargetOptions, ScopeOptions, ConfirmOptions {
+  /** The confirmation of Kafka's tool, which counts as `yes`. */
+  readonly execute?: boolean
+  /** Print the new offsets as lines for `--from-file`. */
+  readonly export?: boolean
+  /** A group that does not exist is created as a share group. */
+  readonly share?: boolean
+}
+
+/** Changes the committed offsets or start offsets of a group without members and prints them; with `dryRun` it only prints them. */
+export async function resetOffsets(groupId: string, options: ResetOptions): Promise<void> {
+  const target = parseTarget(options, groupId, Date.now())
+  const scope = parseScope(options, target)
+  if (options.dryRun === true && options.execute === true)
+    throw new UsageError('--dry-run and --execute cannot be combined.', 'Use one of them.')
+  await withClient(options, async ({ admin }) => {
+    const [group] = (await admin.groups.describe([groupId])) as [GroupDescription]
+    const groups = isShareGroup(group, options) ? admin.shareGroups : admin.groups
+    rejectActive(group)
+    const committed = await groups.offsets(groupId)
+    const topicPartitions = scope === null ? [] : await selectPartitions(admin, groupId, { scope, committed })
+    const plan = await planned(admin, target, { topicPartitions, committed })
+    if (options.dryRun !== true && options.execute !== true)
+      await confirm(options, {
+        question: `Reset the offsets of group ${groupId}?`,
+        effects: () => resetEffects(committed, plan),
+      })
+    if (options.dryRun !== true) await groups.alterOffsets(groupId, plan)
+    await printPlan(groupId, plan, options)
+    if (options.dryRun !== true && options.json !== true) printReplaced(committed, plan)
+  })
+}
+
+function resetEffects(committed: readonly NewOffset[], plan: readonly NewOffset[]): readonly string[] {
+  const before = new Map(committed.map((position) => [text(position), position.offset]))
+  return [...Map.groupBy(plan, ({ topic }) => topic)].flatMap(([topic, positions]) => {
+    const shifts = positions.map((position) => position.offset - (before.get(text(position)) ?? position.offset))
+    return Object.entries({ skip: 1, repeat: -1 }).flatMap(([verb, sign]) => {
+      const records = sum(shifts.map((shift) => Math.max(0, sign * shift)))
+      return records === 0 ? [] : `The group will ${verb} up to ${pluralize(records, 'record')} of topic ${topic}.`
+    })
+  })
+}
+
+/** On standard error, because scripts expect exactly the table of Kafka's tool. */
+function printReplaced(committed: readonly NewOffset[], plan: readonly NewOffset[]): void {
+  const before = new Map(committed.map((one) => [text(one), one.offset]))
+  for (const one of plan) {
+    const offset = before.get(text(one)) ?? one.offset
+    if (offset !== one.offset) printError(changeLine(`offset of ${text(one)}`, offset, one.offset))
+  }
+}
+
+function isShareGroup({ groupId, type, state }: GroupDescription, { share = false }: ResetOptions): boolean {
+  if (type === 'share' || !share || state === 'Dead') return share || type === 'share'
+  throw new MillraceError('REQUEST_REFUSED', `Group ${displayName(groupId)} is not a share group.`, {
+    fix: 'Leave out --share, or use another group name.',
+  })
+}
+
+function rejectActive({ groupId, state, members }: GroupDescription): void {
+  if (state === 'Empty' || state === 'Dead') return
+  throw new MillraceError(
+    'REQUEST_REFUSED',
+    `Group ${displayName(groupId)} is ${state} and has ${pluralize(members.length, 'member')}. Offsets can be reset only while the group is inactive.`,
+    {
+      fix: `Stop its consumers (millrace group describe ${commandText(groupId)} --members lists them), or wait until their sessions time out, then try again.`,
+    },
+  )
+}
+
+interface Known {
+  readonly committed: readonly NewOffset[]
+}
+
+async function selectPartitions(
+  admin: Admin,
+  groupId: string,
+  { scope, committed }: Known & { readonly scope: Scope },
+): Promise<readonly TopicPartition[]> {
+  if (scope !== 'committed') {
+    const named = await Promise.all(
+      scope.map(async ({ topic, partitions }) => {
+        const all = partitions ?? (await admin.describeTopic(topic)).partitions.map(({ partition }) => partition)
+        return all.map((partition) => ({ topic, partition }))
+      }),
+    )
+    return [...new Map(named.flat().map((topicPartition) => [text(topicPartition), topicPartition])).values()]
+  }
+  if (committed.length > 0) return committed.map(({ topic, partition }) => ({ topic, partition }))
+  throw new MillraceError('REQUEST_REFUSED', `Group ${displayName(groupId)} has no committed offsets.`, {
+    fix: 'Check the name of the group (millrace group list), or use --topic to set its first offsets.',
+  })
+}
+
+async function planned(
+  admin: Admin,
+  target: Target,
+  { topicPartitions, committed }: Known & { readonly topicPartitions: readonly TopicPartition[] },
+): Promise<readonly NewOffset[]> {
+  const committedOffsets = new Map(committed.map((offset) => [text(offset), offset.offset]))
+  switch (target.kind) {
+    case 'earliest':
+    case 'latest':
+      return resolveOffsets(admin, topicPartitions, target.kind)
+    case 'time':
+      return resolveOffsets(admin, topicPartitions, { timestamp: target.timestamp })
+    case 'offset':
+      return resolveOffsets(admin, topicPartitions, { offset: target.by })
+    case 'shift':
+      return resolveOffsets(admin, topicPartitions, {
+        offsets: topicPartitions.map((one) => shiftOffset(one, committedOffsets.get(text(one)), target.by)),
+      })
+    case 'plan':
+      return resolveOffsets(admin, target.offsets, { offsets: target.offsets.map(({ offset }) => offset) })
+    default:
+      return currentOffsets(admin, topicPartitions, committedOffsets)
+  }
+}
+
+/** The committed offsets, and the end of partitions without one. */
+async function currentOffsets(
+  admin: Admin,
+  topicPartitions: readonly TopicPartition[],
+  committedOffsets: ReadonlyMap<string, number>,
+): Promise<readonly NewOffset[]> {
+  const open = topicPartitions.filter((topicPartition) => !committedOffsets.has(text(topicPartition)))
+  const ends = new Map((await boundaryOffsets(admin, open, 'latest')).map((end) => [text(end), end]))
+  return topicPartitions.map(
+    (topicPartition) =>
+      ends.get(text(topicPartition)) ?? {
+        ...topicPartition,
+        offset: committedOffsets.get(text(topicPartition)) as number,
+      },
+  )
+}
+
+function shiftOffset(topicPartition: TopicPartition, committedOffsets: number | undefined, by: number): number {
+  if (committedOffsets !== undefined) return committedOffsets + by
+  throw new MillraceError('REQUEST_REFUSED', `--shift-by: there is no committed offset for ${text(topicPartition)}.`, {
+    fix: 'Use --all-topics, which includes only partitions with a committed offset, or set a first one with --to-earliest or --to-latest.',
+  })
+}
+
+/** Warns where the new offset is not the one that was asked for. */
+async function resolveOffsets(
+  ...[admin, topicPartitions, to]: Parameters<typeof planOffsets>
+): Promise<readonly NewOffset[]> {
+  return (await planOffsets(admin, topicPartitions, to)).map((one, at) => {
+    if (one === null) throw unavailableError(topicPartitions[at] as TopicPartition)
+    const { topic, partition, offset, start, end, wanted } = one
+    if (wanted === null) warn(`${text(one)} has no record at or after that time. The latest offset is used.`)
+    else if (offset !== wanted)
+      warn(`offset ${wanted} is outside ${text(one)}, which has offsets ${start} to ${end}. ${offset} is used.`)
+    return { topic, partition, offset }
+  })
+}
+
+function warn(message: string): void {
+  printError(`Warning: ${message}\n`)
+}
+
+async function printPlan(groupId: string, plan: readonly NewOffset[], options: ResetOptions): Promise<void> {
+  const sorted = plan.toSorted((a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1))
+  const dryRun = options.dryRun === true
+  if (options.json === true)
+    for (const { topic, partition, offset } of sorted)
+      printJson({ group: groupId, topic, partition, newOffset: offset, done: !dryRun })
+  else if (options.export === true) {
+    const { csvRows } = await import('@millrace/query')
+    const rows = sorted.map(({ topic, partition, offset }) => [topic, partition, offset])
+    print(csvRows(null, rows))
+  } else print(`\n${table(groupId, sorted).join('\n')}\n`)
+  if (dryRun) printError('Dry run: nothing was changed.\n')
+}
+
+function table(groupId: string, plan: readonly NewOffset[]): readonly string[] {
+  const columns = [
+    { title: 'GROUP', width: 15, grows: true },
+    { title: 'TOPIC', width: 15, grows: true },
+    { title: 'PARTITION', width: 10 },
+    { title: 'NEW-OFFSET' },
+  ]
+  return kafkaLines(
+    columns,
+    plan.map(({ topic, partition, offset }) => [groupId, topic, partition, offset]),
+  )
+}

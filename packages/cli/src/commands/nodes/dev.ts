@@ -1,0 +1,208 @@
+import { ErrorCode, MillraceError, topicNameProblem } from '@millrace/base'
+import { createClient, KafkaError } from '@millrace/client'
+import type { ClusterFile, TargetOptions } from '@millrace/operations'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { announce } from '../../dev/announcement.ts'
+import { type DevCluster, type DevOptions, type NodePorts, ownUrl } from '../../dev/cluster.ts'
+import { devNodes, type DevNodes } from '../../dev/listeners.ts'
+import { MAX_NODES, nodesWithData, untilNodesEnded } from '../../dev/node-files.ts'
+import { devSupervisor, withConsole } from '../../dev/embedded-console.ts'
+import { registryAt } from '../../dev/own-registry.ts'
+import { UsageError } from '../../failure.ts'
+import { devShare, fitInto } from '../../memory.ts'
+import { note, print, printError } from '../../output.ts'
+import { signalExitCode, onShutdownSignal } from '../../signals.ts'
+import { WaitingLine } from '../../waiting-line.ts'
+import type { DevWorker } from '../connectors/connect-dev.ts'
+
+/** Runs a development cluster: one node in this process, or several nodes as processes. It is ready when its topics can be read. */
+export async function dev(options: DevOptions): Promise<void> {
+  check(options)
+  const file =
+    options.apply === undefined ? null : await (await import('@millrace/operations')).loadClusterFile(options.apply)
+  const devWorker = await workerFor(file?.connectors.declared.size ? { connect: true, ...options } : options)
+  if (options.data !== undefined) await untilNodesEnded(options.data)
+  checkMissingNodes(options)
+  const layout = await devNodes(options, devWorker?.port ?? null)
+  const started = performance.now()
+  const what = options.nodes === 1 ? 'one node' : `${options.nodes} nodes`
+  const waiting = options.json === true ? null : new WaitingLine(`Starting ${what}`)
+  const cluster = await start(options, layout, devWorker)
+  stopAtSignal(cluster, options)
+  await cluster.ready
+  const clusterId = await untilServing(layout.local, (serving) => {
+    const logs = cluster.dir === null || options.nodes === 1 ? '' : `; their logs are in ${cluster.dir}`
+    if (waiting !== null) waiting.state = `${serving} of ${options.nodes} serve clients${logs}`
+  })
+  const stopAndThrow = async (error: unknown): Promise<never> => {
+    await cluster.stop()
+    throw error
+  }
+  if (options.fill !== undefined) {
+    waiting?.end()
+    await using client = createClient({ bootstrap: layout.local, clientId: CLIENT_ID })
+    await options.fill(client).catch(stopAndThrow)
+  }
+  const declared = [...(file?.topics.declared.keys() ?? [])]
+  const others =
+    file === null ? options : { ...options, topic: options.topic?.filter((name) => !declared.includes(name)) ?? [] }
+  const topics = [...declared, ...(await createTopics(layout.local, others))]
+  const worker = (await cluster.startWorker?.()) ?? null
+  const registryPort = layout.nodes[0]?.registry ?? null
+  const url = registryPort === null ? null : ownUrl(options.host, registryPort)
+  // A request would wait for the service process to start.
+  const registry = url === null || (await cluster.hasRegistry?.()) ? url : await registryAt(url, clusterId)
+  const target = {
+    connection: { bootstrap: layout.local },
+    registry: registry ?? undefined,
+    connect: worker ?? undefined,
+  }
+  if (file !== null) await applyFile(file, target).catch(stopAndThrow)
+  const console = (await cluster.openConsole?.(registry)) ?? null
+  waiting?.end()
+  const seconds = (performance.now() - started) / 1_000
+  announce({ ...layout, cluster, topics, worker, registry, console, seconds }, options)
+}
+
+/** A directory with data can make a change risky. Such a change is refused, as on any other cluster. */
+async function applyFile(file: ClusterFile, target: TargetOptions): Promise<void> {
+  const { applyCluster } = await import('@millrace/operations')
+  const { warnings } = await applyCluster(file, {
+    ...target,
+    development: true,
+    onPlan({ changes }) {
+      if (changes.some(({ risks }) => risks.length > 0))
+        note('The file changes existing data. Start without --apply, and use millrace apply --development.')
+    },
+  })
+  for (const warning of warnings) note(warning)
+}
+
+function check({ nodes, port, topic = [] }: DevOptions): void {
+  if (nodes < 1 || nodes > MAX_NODES)
+    throw new UsageError(`--nodes: ${nodes} is not allowed.`, `Choose 1 to ${MAX_NODES} nodes.`)
+  if (port + nodes > 65_536)
+    throw new UsageError(
+      `--port: there is no port ${port + nodes - 1}.`,
+      `Choose a port from 1 to ${65_536 - nodes}: the nodes use consecutive ports.`,
+    )
+  const problem = topic.map(topicNameProblem).find((one) => one !== null)
+  if (problem !== undefined)
+    throw new UsageError(`--topic: ${problem}.`, 'Give one name, and repeat the option for more.')
+}
+
+/** The worker for connectors, if there is to be one. Its connectors are read here, so that a mistake in them shows before the nodes start. */
+async function workerFor({ connect, connectors }: DevOptions): Promise<DevWorker | null> {
+  if (connect === undefined && connectors === undefined) return null
+  const port = typeof connect === 'number' ? connect : 8083
+  if (port > 65_535) throw new UsageError(`--connect: there is no port ${port}.`, 'Choose a port up to 65535.')
+  return {
+    port,
+    connectors: connectors === undefined ? [] : (await import('../connectors/connector.ts')).readConnectors(connectors),
+  }
+}
+
+/** Refuses to start too few nodes for a majority of the controllers: the cluster would never become available. */
+function checkMissingNodes({ data, nodes }: DevOptions): void {
+  const before = data === undefined ? [] : nodesWithData(data)
+  const running = before.filter((id) => id <= nodes).length
+  if (running === before.length) return
+  const message =
+    `${data} has the data of ${before.length} nodes, of which ${running} will run. The cluster needs a majority of them, and some topics may be only on the others.\n` +
+    `Start all of them: --nodes ${before.at(-1)}`
+  if (2 * running <= before.length)
+    throw new MillraceError('REQUEST_REFUSED', `${message}\nFor a smaller cluster choose another directory.`)
+  printError(`${message}\n`)
+}
+
+/** The server code is loaded only here, after the first message, because this can take a second. */
+async function start(options: DevOptions, { nodes, local }: DevNodes, worker: DevWorker | null): Promise<DevCluster> {
+  const ports = await withVariables(nodes, options)
+  const inside = Number(options.nodes === 1)
+  const node = { brokers: inside, controllers: inside, logDirectories: inside, listeners: inside, registries: inside }
+  const memory = {
+    limitBytes: devShare(options.nodes),
+    users: { ...node, consoles: Number(options.console !== false) },
+  }
+  fitInto(memory.limitBytes, memory.users)
+  const supervisor = devSupervisor(memory, options)
+  const running =
+    options.nodes === 1
+      ? await (await import('../../dev/in-process.ts')).startInProcess(options, ports[0] as NodePorts, supervisor)
+      : await (await import('../../dev/processes.ts')).startProcesses(options, ports)
+  const common = { bootstrap: local, host: options.host, verbose: options.verbose, json: options.json }
+  const port = options.consolePort ?? (options.port === 0 ? 0 : undefined)
+  const cluster = options.console === false ? running : withConsole(running, { ...common, port, supervisor })
+  if (worker === null) return cluster
+  const { withWorker } = await import('../connectors/connect-dev.ts')
+  return withWorker(cluster, { ...worker, ...common })
+}
+
+/** Adds the settings in environment variables, and reports which were applied or ignored. */
+async function withVariables(nodes: readonly NodePorts[], { settings }: DevOptions): Promise<readonly NodePorts[]> {
+  const { honoured, ignored } = (await import('../../dev/variables.ts')).devVariables(process.env, nodes)
+  if (honoured.length > 0) note(`Settings from the environment: ${honoured.map(({ origin }) => origin).join(', ')}`)
+  if (ignored.length > 0) note(['These environment variables are ignored:', ...ignored].join('\n  '))
+  const given = Object.fromEntries(honoured.map(({ key, value }) => [key, value]))
+  return nodes.map((node) => ({ ...node, settings: { ...node.settings, ...given, ...settings } }))
+}
+
+/** Resolves with the id of the cluster when all nodes serve clients, which can take long if they must recover their logs. If a node exits, so does the command. */
+export async function untilServing(bootstrap: readonly string[], report: (serving: number) => void): Promise<string> {
+  await using client = createClient({ bootstrap, clientId: CLIENT_ID, retryTimeoutMs: 0 })
+  for (;;) {
+    const found = await client.admin.describeCluster().catch(() => null)
+    const serving = found?.brokers.length ?? 0
+    if (found !== null && serving >= bootstrap.length) return found.clusterId
+    report(serving)
+    await sleep(POLL_INTERVAL_MS)
+  }
+}
+
+const CLIENT_ID = 'millrace-dev'
+const POLL_INTERVAL_MS = 50
+
+/** The topic that is created if the user names none. */
+const FIRST_TOPIC = 'hello'
+
+/** Resolves with their names. The topics of the user stay empty. The other one has a few records, so that the first consume prints something. */
+async function createTopics(bootstrap: readonly string[], { topic }: DevOptions): Promise<readonly string[]> {
+  const names = [...new Set(topic ?? [FIRST_TOPIC])]
+  await using client = createClient({ bootstrap, clientId: CLIENT_ID })
+  const existing = new Set((await client.admin.listTopics()).map(({ name }) => name))
+  for (const name of names.filter((one) => !existing.has(one)))
+    await client.admin.createTopic({ name }).catch((error: unknown) => {
+      // A client that was waiting for the port may have created it first.
+      if (!(error instanceof KafkaError) || error.code !== ErrorCode.TOPIC_ALREADY_EXISTS) throw error
+    })
+  if (topic !== undefined || existing.has(FIRST_TOPIC)) return names
+  const producer = client.producer({ lingerMs: 0 })
+  const lines = [
+    'Welcome to Millrace.',
+    'This topic was created for you.',
+    'Write to it, and read it from anywhere that speaks Kafka.',
+  ]
+  await Promise.all(
+    lines.map((value, at) => producer.send({ topic: FIRST_TOPIC, partition: 0, key: `line-${at + 1}`, value })),
+  )
+  return names
+}
+
+function stopAtSignal(cluster: DevCluster, options: DevOptions): void {
+  // The nodes must be stopped also if the terminal was closed and nothing can be printed.
+  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined)
+  const stop = (): void => {
+    if (options.json !== true) print('\nstopping\n')
+    cluster.stop().then(
+      () => process.exit(0),
+      (error: unknown) => {
+        printError(`The cluster did not stop cleanly: ${String(error)}\n`)
+        process.exit(1)
+      },
+    )
+  }
+  onShutdownSignal(stop, (signal) => {
+    cluster.kill()
+    process.exit(signalExitCode(signal))
+  })
+}

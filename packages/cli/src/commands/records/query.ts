@@ -1,0 +1,187 @@
+import { pluralize, countText, parseDuration, MillraceError, sizeText } from '@millrace/base'
+import type { Client, StartPosition } from '@millrace/client'
+import {
+  type DecoderName,
+  followQuery,
+  QueryLimitError,
+  type QueryRow,
+  RecordDecoder,
+  type ResultNote,
+  type ScanStats,
+  withQuery,
+  csvRows,
+  jsonRows,
+  sqlText,
+} from '@millrace/query'
+import { commandProcess } from '../../command-process.ts'
+import { type ClusterOptions, withClient } from '../../connect.ts'
+import { UsageError } from '../../failure.ts'
+import { note, displayName, writeOut, exactText, tableLines, terminalWidth } from '../../output.ts'
+import { toCliError, openRegistry, type RegistryOptions } from '../../schemas/registry-access.ts'
+import { signalExitCode, onShutdownSignal } from '../../signals.ts'
+import { startPosition } from '../../start-position.ts'
+
+type RowFormat = 'table' | 'json' | 'csv'
+
+/** Turns the rows of a result into text, batch by batch. */
+type RowPrinter = (columns: readonly string[], rows: readonly QueryRow[]) => string
+
+interface QueryOptions extends ClusterOptions, RegistryOptions {
+  readonly since?: string
+  readonly from?: string
+  readonly to?: string
+  readonly partition?: readonly number[]
+  readonly limit?: number
+  readonly maxBytes?: number
+  readonly maxTime: string
+  readonly follow?: boolean
+  readonly csv?: boolean
+  readonly keyFormat?: DecoderName
+  readonly valueFormat?: DecoderName
+  readonly bytesWithLength?: boolean
+}
+
+/** Prints the rows of a statement, and on standard error how much was read for them. */
+export async function query(sql: string, options: QueryOptions): Promise<void> {
+  const bounds = {
+    sinceMs: options.since === undefined ? undefined : duration('--since', options.since),
+    from: options.from === undefined ? undefined : startPosition('--from', options.from),
+    to: options.to === undefined ? undefined : startPosition('--to', options.to),
+    partitions: options.partition,
+    maxRecords: options.limit,
+    maxBytes: options.maxBytes,
+    maxMs: duration('--max-time', options.maxTime),
+  }
+  const registry = await openRegistry(options)
+  const decode = new RecordDecoder({
+    registry,
+    key: options.keyFormat,
+    value: options.valueFormat,
+    bytesWithLength: options.bytesWithLength,
+  })
+  const stopController = new AbortController()
+  onShutdownSignal((signal) => {
+    // An interrupt is the only way to end --follow; any other query is left without a result.
+    if (options.follow !== true) commandProcess().exitCode = signalExitCode(signal)
+    stopController.abort()
+  })
+  const { signal } = stopController
+  const format: RowFormat = options.csv === true ? 'csv' : options.json === true ? 'json' : 'table'
+  const run = async (client: Client): Promise<void> => {
+    if (options.follow === true) return follow(client, sql, { ...bounds, decode, signal, format })
+    const print = rowPrinter(format)
+    const { onProgress, clear } = progressLine()
+    await withQuery(client, sql, { ...bounds, decode, signal, onProgress }, async ({ columns, rows, seen, notes }) => {
+      clear()
+      await writeOut(print(columns, []))
+      for await (const some of rows) await writeOut(print(columns, some))
+      for (const topic of seen) report(topic)
+      for (const one of await notes()) printNote(withAdvice(one, bounds), format)
+    }).catch((error: unknown) => {
+      clear()
+      throw error
+    })
+  }
+  await withClient(options, run).catch((error: unknown) => {
+    if (!signal.aborted) throw withOptions(error)
+  })
+}
+
+/** Shows in a terminal how much was read, once a second. */
+function progressLine(): { readonly onProgress: (seen: ScanStats) => void; readonly clear: () => void } {
+  const { stderr } = commandProcess()
+  if (!stderr.isTTY) return { onProgress: () => {}, clear: () => {} }
+  let shownAt = performance.now()
+  return {
+    onProgress: ({ topic, records, bytes }) => {
+      if (performance.now() - shownAt < 1_000) return
+      shownAt = performance.now()
+      stderr.write(`\r${displayName(topic)}: ${pluralize(records, 'record')}, ${sizeText(bytes)}\u001b[K`)
+    },
+    clear: () => void stderr.write('\r\u001b[K'),
+  }
+}
+
+function duration(option: string, text: string): number {
+  const ms = parseDuration(text)
+  if (ms > 0) return ms
+  throw new UsageError(`${option}: "${text}" is not a duration.`, 'Use, for example, 30s, 10m, 2h or 1d.')
+}
+
+interface FollowOptions {
+  readonly sinceMs?: number | undefined
+  readonly from?: StartPosition | undefined
+  readonly partitions?: readonly number[] | undefined
+  readonly decode: RecordDecoder
+  readonly signal: AbortSignal
+  readonly format: RowFormat
+}
+
+function follow(client: Client, sql: string, { sinceMs, format, ...options }: FollowOptions): Promise<void> {
+  const from = sinceMs === undefined ? options.from : { timestamp: Math.max(0, Date.now() - sinceMs) }
+  const print = rowPrinter(format)
+  const onRows = (columns: readonly string[], rows: readonly QueryRow[]): Promise<void> =>
+    writeOut(print(columns, rows))
+  const onNote = (one: ResultNote): void =>
+    printNote({ ...one, message: `${one.message.replace(/\.?$/, '.')} Later ones are not reported.` }, format)
+  return followQuery(client, sql, { ...options, from, onRows, onNote })
+}
+
+/** A result is meaningful only with the number of records it covers. */
+function report({ topic, records, ofRecords, bytes, firstMs, lastMs }: ScanStats): void {
+  const times = firstMs === null || lastMs === null ? '' : `, from ${utc(firstMs)} to ${utc(lastMs)}`
+  note(`Read ${countText(records)} of ${pluralize(ofRecords, 'record')} of ${topic}, ${sizeText(bytes)}${times}.`)
+}
+
+function withAdvice(one: ResultNote, { maxRecords }: { readonly maxRecords?: number | undefined }): ResultNote {
+  if (one.kind !== 'record-limit' || maxRecords !== undefined) return one
+  return { ...one, message: `${one.message} For others use --since 1h, --limit 100000 or --from earliest.` }
+}
+
+/** Standard output has only rows, also with --json. */
+function printNote(one: ResultNote, format: RowFormat): void {
+  note(format === 'json' ? JSON.stringify({ note: one }) : one.message)
+}
+
+function utc(ms: number): string {
+  return Number.isNaN(new Date(ms).getTime()) ? String(ms) : new Date(ms).toISOString().replace('.000Z', 'Z')
+}
+
+const LIMITS = {
+  time: 'Read less with --since or --limit, or allow more time, as with --max-time 5m.',
+  bytes: 'Read less with --since or --limit, or allow more with --max-bytes 10GB.',
+  memory: 'Read less with --since or --limit, or select less in the statement.',
+}
+
+/** The hint names options of this command. */
+function withOptions(error: unknown): unknown {
+  if (error instanceof QueryLimitError)
+    return new MillraceError(error.code, error.message, { cause: error, fix: LIMITS[error.limit] })
+  return /schema registry/.test((error as Error).message) ? toCliError(error) : error
+}
+
+/** The titles of the columns come with the first rows, or with the end of an empty result. */
+function rowPrinter(format: RowFormat): RowPrinter {
+  if (format === 'json') return jsonRows
+  let isFirst = true
+  return (columns, rows) => {
+    const titles = isFirst ? columns : null
+    if (format === 'table' && rows.length === 0) return ''
+    isFirst = false
+    return format === 'csv' ? csv(titles, rows) : table(columns, rows, titles === null)
+  }
+}
+
+function csv(titles: readonly string[] | null, rows: readonly QueryRow[]): string {
+  const cells = rows.map((row) => row.map((value) => (typeof value === 'string' ? exactText(value) : value)))
+  return csvRows(titles?.map((title) => exactText(title)) ?? null, cells)
+}
+
+function table(columns: readonly string[], rows: readonly QueryRow[], isContinued: boolean): string {
+  const cells = rows.map((row) =>
+    row.map((value) => (typeof value === 'number' ? value : displayName(sqlText(value).replaceAll(/[\r\n]+/g, ' ')))),
+  )
+  const titles = isContinued ? columns.map((name) => ' '.repeat(name.length)) : columns.map((name) => displayName(name))
+  const lines = tableLines(titles, cells, terminalWidth())
+  return `${(isContinued ? lines.slice(1) : lines).join('\n')}\n`
+}

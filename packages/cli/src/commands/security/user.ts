@@ -1,0 +1,99 @@
+import type { ScramMechanism } from '@millrace/client'
+import { MillraceError } from '@millrace/base'
+import { confirm, type ConfirmOptions } from '../../confirm.ts'
+import { type ClusterOptions, withClient } from '../../connect.ts'
+import { partlyDone } from '../../failure.ts'
+import { printError, printJson, printTable, displayName } from '../../output.ts'
+import { newPassword } from '../../password.ts'
+
+interface UserOptions extends ClusterOptions {
+  readonly mechanism?: ScramMechanism
+}
+
+export interface AddUserOptions extends UserOptions {
+  readonly passwordFile?: string
+}
+
+const MECHANISMS: readonly ScramMechanism[] = ['SCRAM-SHA-256', 'SCRAM-SHA-512']
+/** Twice Kafka's minimum: each authentication takes a few milliseconds longer, and so does each password guess. */
+const ITERATIONS = 8_192
+
+/** Lists the users with their mechanisms. */
+export async function listUsers(options: ClusterOptions): Promise<void> {
+  await withClient(options, async ({ admin }) => {
+    const users = (await admin.scram.list()).toSorted((a, b) => (a.user < b.user ? -1 : 1))
+    if (options.json === true) for (const user of users) printJson(user)
+    else if (users.length === 0) printError('There are no SCRAM users.\n')
+    else
+      printTable(
+        ['USER', 'MECHANISMS'],
+        users.map(({ user, credentials }) => [user, credentials.map(({ mechanism }) => mechanism).join(', ')]),
+      )
+  })
+}
+
+/** Adds a user, or changes the password. */
+export async function addUser(user: string, options: AddUserOptions): Promise<void> {
+  const password = await newPassword(user, options.passwordFile)
+  await withClient(options, async ({ admin }, { sasl }) => {
+    const known = (await admin.scram.list()).some((one) => one.user === user)
+    // This command's own mechanism goes first: if it is interrupted while changing its own user, it can be rerun with the new password.
+    const mechanisms = selectedMechanisms(options).toSorted(
+      (a, b) => Number(b === sasl?.mechanism) - Number(a === sasl?.mechanism),
+    )
+    await forEach(mechanisms, `the password of ${user} was changed`, (mechanism) =>
+      admin.scram.set([{ user, mechanism, password, iterations: ITERATIONS }]),
+    )
+    printError(known ? `Changed the password of ${displayName(user)}.\n` : `Added ${displayName(user)}.\n`)
+  })
+}
+
+/** Removes a user, or one mechanism. */
+export async function removeUser(user: string, options: UserOptions & ConfirmOptions): Promise<void> {
+  await withClient(options, async ({ admin }, { sasl }) => {
+    const credentials = (await admin.scram.list()).find((one) => one.user === user)?.credentials ?? []
+    const mechanisms = selectedMechanisms(options).filter((name) =>
+      credentials.some(({ mechanism }) => mechanism === name),
+    )
+    if (mechanisms.length === 0)
+      throw new MillraceError(
+        'REQUEST_REFUSED',
+        `${user} has no password for ${selectedMechanisms(options).join(' or ')}.`,
+        {
+          fix: 'List the users: millrace user list.',
+        },
+      )
+    const isOwn = sasl !== undefined && sasl !== null && 'username' in sasl && sasl.username === user
+    if (isOwn && mechanisms.length === credentials.length)
+      printError(
+        `This command is authenticated as ${displayName(user)}. No password of ${displayName(user)} will be valid afterwards, including one in the node settings.\n`,
+      )
+    const effects = () => [
+      `Clients will no longer be able to log in as ${user} with ${mechanisms.join(' or ')}. The ACLs of the user stay.`,
+    ]
+    if (!(await confirm(options, { question: `Remove user ${user}?`, effects }))) return
+    // The mechanism of this command last, because it may have to connect again.
+    mechanisms.sort((a, b) => Number(a === sasl?.mechanism) - Number(b === sasl?.mechanism))
+    await forEach(mechanisms, `${user} was removed`, (mechanism) => admin.scram.delete([{ user, mechanism }]))
+    printError(`Removed ${displayName(user)}${options.mechanism === undefined ? '' : ` for ${options.mechanism}`}.\n`)
+  })
+}
+
+/** One request for each mechanism, because Kafka rejects one that changes two mechanisms of a user. `done` is what a request does. */
+async function forEach(
+  mechanisms: readonly ScramMechanism[],
+  done: string,
+  change: (mechanism: ScramMechanism) => Promise<void>,
+): Promise<void> {
+  const changed: ScramMechanism[] = []
+  for (const mechanism of mechanisms) {
+    await change(mechanism).catch((error: unknown) => {
+      throw changed.length === 0 ? error : partlyDone(`For ${changed.join(' and ')} ${done}.`, error)
+    })
+    changed.push(mechanism)
+  }
+}
+
+function selectedMechanisms({ mechanism }: UserOptions): readonly ScramMechanism[] {
+  return mechanism === undefined ? MECHANISMS : [mechanism]
+}

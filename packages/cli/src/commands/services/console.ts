@@ -1,0 +1,91 @@
+import { isLoopback, type Logger, COMMIT, VERSION } from '@millrace/base'
+import type { Client, ConnectionOptions } from '@millrace/client'
+import type { Console, ConsoleAuth } from '@millrace/console'
+import { processLogger } from '@millrace/runtime/logger'
+import { schemaRegistry } from '@millrace/registry'
+import { type ClusterOptions, withClient } from '../../connect.ts'
+import { loginAuth } from '../../console/login-auth.ts'
+import { openConsole } from '../../console/open-console.ts'
+import { failWith, UsageError } from '../../failure.ts'
+import { fitInto, memoryLimit } from '../../memory.ts'
+import { namesRegistry, registryConnection } from '../../schemas/registry-access.ts'
+import { parseListener, waitForClusterId, withListenerOption } from '../../serving/beside-cluster.ts'
+import { secureServe } from '../../serving/secure-serve.ts'
+import { serverSettings } from '../../serving/server-settings.ts'
+import { onShutdownSignal } from '../../signals.ts'
+
+interface ServeConsoleOptions extends ClusterOptions {
+  readonly registry?: string
+  /** Comma-separated URLs of connector workers. */
+  readonly connect?: string
+  readonly listener: string
+  /** Whether people must log in. */
+  readonly login?: boolean
+  /** A file with settings of the console itself. */
+  readonly config?: string
+}
+
+/** Runs the console until a signal stops it. It keeps serving while the cluster is unreachable. */
+export async function serveConsole(options: ServeConsoleOptions): Promise<void> {
+  const at = parseListener(options.listener, '127.0.0.1:8080')
+  const log = processLogger({ pretty: options.json !== true })
+  fitInto(memoryLimit(), { consoles: 1 }, log)
+  const settings = serverSettings(options.config)
+  const serve = await secureServe(settings, log)
+  // There is no default, because the registry of this machine may belong to another cluster.
+  const registry = namesRegistry(options) ? await registryConnection(options) : null
+  const schemas = registry === null ? null : schemaRegistry(registry)
+  const connectUrls = parseConnectUrls(options)
+  let running: Console | null = null
+  onShutdownSignal((signal) => {
+    log.info({ signal }, 'console stopping')
+    Promise.resolve(running?.close()).then(() => process.exit(0), failWith)
+  })
+  const run = async (client: Client, connection: ConnectionOptions): Promise<void> => {
+    const authenticator: ConsoleAuth =
+      options.login === true ? loginAuth(connection, registry) : { kind: 'open', mayChange: isLoopback(at.host) }
+    const deps = {
+      ...at,
+      client,
+      connection,
+      authenticator,
+      schemas,
+      connectUrls,
+      log,
+      serve,
+      authorizerProperties: settings,
+    }
+    running = await openConsole(deps).catch((error: unknown) => {
+      throw withListenerOption(error)
+    })
+    log.info(
+      { url: running.url, bootstrap: String(connection.bootstrap), version: VERSION, commit: COMMIT },
+      'console ready',
+    )
+    warnOfExposure(authenticator, { log, isSecure: serve !== null || isLoopback(at.host) })
+    log.info({ cluster: await waitForClusterId(client, log) }, 'connected to the cluster')
+    await new Promise(() => undefined)
+  }
+  await withClient(options, run, { outlivesReader: true, clientId: 'console' })
+}
+
+function parseConnectUrls({ connect = '' }: ServeConsoleOptions): readonly string[] {
+  const urls = connect.split(',').filter((url) => url.trim() !== '')
+  const wrong = urls.find((url) => !/^https?:$/.test(URL.parse(url)?.protocol ?? ''))
+  if (wrong === undefined) return urls
+  throw new UsageError(`--connect: "${wrong}" is not a valid URL.`, 'Use the form --connect http://connect-1:8083.')
+}
+
+/** Warns about what the listener exposes. */
+function warnOfExposure(
+  authenticator: ConsoleAuth,
+  { log, isSecure }: { readonly log: Logger; readonly isSecure: boolean },
+): void {
+  if (authenticator.kind === 'open' && !authenticator.mayChange)
+    log.info(
+      {},
+      'the console is read-only and requires no authentication, so anyone who can reach it can see the cluster; use --login to enable authentication',
+    )
+  if (authenticator.kind === 'login' && !isSecure)
+    log.warn({}, 'passwords are sent to the console without TLS; set a keystore in --config to enable HTTPS')
+}

@@ -1,0 +1,105 @@
+import { type Address, type Logger, MillraceError, VERSION, COMMIT } from '@millrace/base'
+import { type AuthorizationError, type Client, type ConnectionOptions, isAccessError } from '@millrace/client'
+import { processLogger } from '@millrace/runtime/logger'
+import {
+  authorizerSettings,
+  ClusterAccess,
+  missingTopicAcls,
+  type Registry,
+  type Serve,
+  startRegistry,
+  topicLog,
+} from '@millrace/registry-server'
+import { type ClusterOptions, withClient } from '../../connect.ts'
+import { failWith } from '../../failure.ts'
+import { fitInto, memoryLimit } from '../../memory.ts'
+import { watchOwnAcls } from '../../serving/own-acls.ts'
+import { secureServe } from '../../serving/secure-serve.ts'
+import { type ServerSettings, serverSettings } from '../../serving/server-settings.ts'
+import { parseListener, waitForClusterId, withListenerOption } from '../../serving/beside-cluster.ts'
+import { onShutdownSignal } from '../../signals.ts'
+
+interface RegistryOptions extends ClusterOptions {
+  readonly listener: string
+  readonly topic: string
+  readonly group: string
+  /** Whether users must authenticate. */
+  readonly login?: boolean
+  /** A file with settings of the registry itself. */
+  readonly config?: string
+}
+
+/** Runs a schema registry beside a cluster until a signal stops it. */
+export async function registry(options: RegistryOptions): Promise<void> {
+  const at = parseListener(options.listener, '127.0.0.1:8081')
+  const log = processLogger({ pretty: options.json !== true })
+  fitInto(memoryLimit(), { registries: 1 }, log)
+  const settings = serverSettings(options.config)
+  const serve = await secureServe(settings, log)
+  let running: Registry | null = null
+  onShutdownSignal((signal) => {
+    log.info({ signal }, 'schema registry stopping')
+    end(running)
+  })
+  const run = async (client: Client, connection: ConnectionOptions): Promise<void> => {
+    log.info({ bootstrap: String(connection.bootstrap), version: VERSION, commit: COMMIT }, 'schema registry starting')
+    running = await start(client, { ...options, ...at, log, connection, settings, serve })
+    await new Promise(() => undefined)
+  }
+  await withClient(options, run, { outlivesReader: true })
+}
+
+function end(running: Registry | null): void {
+  Promise.resolve(running?.close()).then(
+    () => process.exit(0),
+    (error: unknown) => failWith(error),
+  )
+}
+
+interface RegistryDeps extends RegistryOptions, Address {
+  readonly log: Logger
+  readonly connection: ConnectionOptions
+  readonly settings: ServerSettings
+  readonly serve: Serve | null
+}
+
+async function start(client: Client, deps: RegistryDeps): Promise<Registry> {
+  const { host, port, topic, group, log, serve } = deps
+  const info = { clusterId: await waitForClusterId(client, log), version: VERSION }
+  const access = deps.login === true ? await resolveAccess(client, deps) : null
+  const records = topicLog({ client, topic, group, log })
+  let mayRead = true
+  const hasClusterAccess = (): boolean => mayRead && access?.isAvailable !== false
+  const options = { topic: records, log, host, port, info, access, hasClusterAccess, ...(serve !== null && { serve }) }
+  const registry = await startRegistry(options).catch((error: unknown) => {
+    throw withListenerOption(error)
+  })
+  log.info({ url: registry.url, topic, cluster: info.clusterId }, 'schema registry ready')
+  const { sasl } = deps.connection
+  const principal = sasl && 'username' in sasl ? `User:${sasl.username}` : null
+  const check = async (): Promise<readonly Error[]> => {
+    await access?.refresh()
+    const missing = await missingTopicAcls(client.admin, { topic, group, principal }).catch((error: unknown) => {
+      if (isAccessError(error)) mayRead = false
+      throw error
+    })
+    mayRead = !missing.some(deniesReading)
+    return missing
+  }
+  watchOwnAcls({ log, check })
+  return registry
+}
+
+/** A registry that may only read still serves consumers, and producers whose schemas exist. */
+function deniesReading({ missing }: AuthorizationError): boolean {
+  return missing.some(({ operation }) => operation === 'read')
+}
+
+async function resolveAccess(client: Client, { log, connection, settings }: RegistryDeps): Promise<ClusterAccess> {
+  if (!connection.sasl)
+    throw new MillraceError('CONFIG_INVALID', '--login requires a cluster with SASL authentication.', {
+      fix: 'Set the credentials of the registry in --command-config: security.protocol=SASL_SSL, sasl.mechanism and sasl.jaas.config.',
+    })
+  const claim = settings.get('sasl.oauthbearer.sub.claim.name')
+  return ClusterAccess.open({ client, log, settings: authorizerSettings(settings), claim }, connection)
+}

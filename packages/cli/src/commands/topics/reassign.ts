@@ -1,0 +1,286 @@
+import { awaitMoves, cordonStates, type MissedMove, type MoveTarget } from '@millrace/operations'
+import { pluralize, ErrorCode, MillraceError, ReplicaPlanner } from '@millrace/base'
+import { type Client, KafkaError, type PartitionMove, type Reassignment } from '@millrace/client'
+import { type ClusterOptions, withClient } from '../../connect.ts'
+import { partlyDone, UsageError } from '../../failure.ts'
+import { note, print, printError, printJson, printTable } from '../../output.ts'
+import { readJson } from '../../text-encoding.ts'
+
+const FORM = 'Write { "version": 1, "partitions": [{ "topic": "orders", "partition": 0, "replicas": [1, 2] }] }.'
+
+interface ReassignOptions extends ClusterOptions {
+  readonly partition?: readonly string[]
+  readonly brokers?: string
+  readonly fromFile?: string
+  readonly cancel?: boolean
+  readonly wait?: boolean
+}
+
+/** Moves partitions of a topic to other brokers, cancels such moves, or lists those in progress, of one topic or of all. */
+export async function reassign(topic: string | undefined, options: ReassignOptions): Promise<void> {
+  if (options.fromFile !== undefined) return reassignFromFile(options.fromFile, topic, options)
+  const { partition: named = [], brokers, cancel = false } = options
+  const requested = [named.some((one) => one.includes('=')), brokers !== undefined, cancel].filter(Boolean).length
+  if (requested > 1)
+    throw new UsageError('--partition N=BROKERS, --brokers and --cancel cannot be combined.', 'Use one of them.')
+  if (topic === undefined && (requested > 0 || named.length > 0))
+    throw new UsageError('No topic was given.', 'Specify the topic to reassign.')
+  await withClient(options, async (client) => {
+    if (topic === undefined) return printReassignments(await client.admin.reassignments(), options)
+    if (requested === 0) {
+      await currentReplicas(client, topic, named.map(unsigned)).catch(ignoreDenial)
+      return printReassignments(await client.admin.reassignments(topic), options)
+    }
+    const moves = await (cancel ? cancellations : requestedMoves)(client, topic, options)
+    await move(client, new Map([[topic, moves]]), options)
+  })
+}
+
+async function reassignFromFile(file: string, topic: string | undefined, options: ReassignOptions): Promise<void> {
+  if ((options.partition ?? options.brokers) !== undefined)
+    throw new UsageError(
+      '--from-file cannot be combined with --partition or --brokers.',
+      'The file lists the partitions.',
+    )
+  const targets = readReassignments(file)
+  const other = targets.find((one) => topic !== undefined && one.topic !== topic)
+  if (other !== undefined)
+    throw new UsageError(`${file} has partitions of topic ${other.topic}.`, `Omit ${topic} to apply the whole file.`)
+  await withClient(options, async (client) => {
+    const plan = new Map<string, readonly PartitionMove[]>()
+    for (const [name, own] of Map.groupBy(targets, (one) => one.topic)) {
+      const moves = new Map(own.map(({ partition, to }) => [partition, { partition, replicas: to }]))
+      const ongoing = options.cancel === true ? await cancellations(client, name, options) : null
+      plan.set(name, ongoing?.filter(({ partition }) => moves.has(partition)) ?? [...moves.values()])
+    }
+    await move(client, plan, options)
+  })
+}
+
+/** The replicas of a topic, by partition. Rejects if one of the `required` partitions does not exist. */
+async function currentReplicas(
+  { admin }: Client,
+  topic: string,
+  required: readonly number[],
+): Promise<readonly (readonly number[])[]> {
+  const { partitions } = await admin.describeTopic(topic)
+  const missing = required.find((one) => partitions[one] === undefined)
+  if (missing !== undefined)
+    throw new KafkaError(
+      ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+      `topic ${topic} partition ${missing}`,
+      'the topic or the partition does not exist',
+    )
+  return partitions.map(({ replicas }) => replicas)
+}
+
+/** Reassignments need no permission to describe their topics. */
+function ignoreDenial(error: unknown): readonly never[] {
+  if (error instanceof KafkaError && error.code === ErrorCode.TOPIC_AUTHORIZATION_FAILED) return []
+  throw error
+}
+
+/** Brokers before Kafka 4.0 do not list stopped brokers, so one that has replicas counts as registered. */
+async function requireBrokers({ admin }: Client, ids: readonly number[], replicas: readonly number[]): Promise<void> {
+  const { brokers } = await admin.describeCluster({ includeFenced: true })
+  const known = new Set([...brokers.map(({ id }) => id), ...replicas])
+  const missing = ids.find((id) => !known.has(id))
+  if (missing !== undefined)
+    throw new MillraceError('REQUEST_REFUSED', `Nothing was moved, because broker ${missing} is not registered.`, {
+      fix: `The brokers are ${[...known].join(', ')}.`,
+    })
+}
+
+/** Each topic is a request of its own, so all are checked before the first one moves. */
+async function move(
+  client: Client,
+  plan: ReadonlyMap<string, readonly PartitionMove[]>,
+  options: ReassignOptions,
+): Promise<void> {
+  const before = new Map<string, readonly (readonly number[])[]>()
+  for (const [topic, own] of plan)
+    before.set(
+      topic,
+      await currentReplicas(
+        client,
+        topic,
+        own.map(({ partition }) => partition),
+      ).catch(ignoreDenial),
+    )
+  const moves = [...plan].flatMap(([topic, own]) => own.map((one) => ({ topic, ...one })))
+  const targets = moves.flatMap(({ replicas: to, ...one }) => (to === null ? [] : [{ ...one, to }]))
+  await requireBrokers(
+    client,
+    targets.flatMap(({ to }) => to),
+    [...before.values()].flat(2),
+  )
+  const accepted: string[] = []
+  for (const [topic, own] of plan) {
+    await client.admin.reassign(topic, own).catch((error: unknown) => {
+      throw accepted.length === 0 ? error : partlyDone(`The changes of ${accepted.join(', ')} were accepted.`, error)
+    })
+    accepted.push(topic)
+  }
+  await warnOfSharedRacks(client, targets)
+  const missed = options.wait === true ? await awaitMoves(client, targets) : []
+  const failed = new Set(missed.map(({ topic, partition }) => `${topic}-${partition}`))
+  if (moves.length === 0 && options.json !== true)
+    printError(`No reassignments of ${accepted.join(', ')} are in progress.\n`)
+  for (const one of moves) {
+    const name = `${one.topic}-${one.partition}`
+    const from = before.get(one.topic)?.[one.partition]?.join(', ')
+    const origin = from === undefined ? '' : `. It was on ${from}`
+    const to = one.replicas === null ? 'back' : `to ${one.replicas.join(', ')}${origin}`
+    if (options.json === true) printJson({ ...one, arrived: options.wait === true && !failed.has(name) })
+    else if (!failed.has(name)) print(`${options.wait === true ? 'Moved' : 'Moving'} ${name} ${to}.\n`)
+  }
+  if (missed.length > 0)
+    throw new MillraceError('REQUEST_REFUSED', missed.map(missedText).join(' '), {
+      fix: 'Another client has cancelled or replaced the move. "millrace changes" shows which.',
+    })
+}
+
+function missedText({ topic, partition, to, actual }: MissedMove): string {
+  const state = actual === null ? 'the topic was deleted' : `it is on ${actual.join(', ')}`
+  return `${topic}-${partition} was not moved to ${to.join(', ')}: ${state}.`
+}
+
+/** The brokers that the user has named are used even if they share a rack. */
+async function warnOfSharedRacks({ admin }: Client, targets: readonly MoveTarget[]): Promise<void> {
+  const { brokers } = await admin.describeCluster()
+  const planner = new ReplicaPlanner(brokers, brokers)
+  const { length } = targets.filter(({ to }) => planner.spread(to) !== null)
+  if (length > 0)
+    note(
+      `${pluralize(length, 'partition')} will have several replicas in one rack. To avoid that, name brokers of more racks.`,
+    )
+}
+
+/** A planner for the brokers of `--brokers`, without the cordoned ones. */
+async function plannerFor(client: Client, ids: readonly number[]): Promise<ReplicaPlanner> {
+  const { brokers } = await client.admin.describeCluster({ includeFenced: true })
+  const cordoned = await cordonStates(client, ids)
+  const open = ids.filter((id) => cordoned.get(id) !== true)
+  for (const id of ids) if (!open.includes(id)) note(`Broker ${id} is left out, because it is cordoned.`)
+  return new ReplicaPlanner(
+    brokers,
+    open.map((id) => brokers.find((one) => one.id === id) ?? { id, rack: null }),
+  )
+}
+
+async function cancellations(
+  client: Client,
+  topic: string,
+  options: ReassignOptions,
+): Promise<readonly PartitionMove[]> {
+  const some =
+    options.partition?.map(unsigned) ?? (await client.admin.reassignments(topic)).map(({ partition }) => partition)
+  return some.map((partition) => ({ partition, replicas: null }))
+}
+
+async function requestedMoves(
+  client: Client,
+  topic: string,
+  options: ReassignOptions,
+): Promise<readonly PartitionMove[]> {
+  const { partition: named = [], brokers } = options
+  if (brokers === undefined) return named.map(parseAssignment)
+  const only = named.map(unsigned)
+  const ids = parseIds(brokers)
+  const current = await currentReplicas(client, topic, only)
+  await requireBrokers(client, ids, current.flat())
+  const inProgress = new Map((await client.admin.reassignments(topic)).map((one) => [one.partition, one]))
+  const chosen = current
+    .map((replicas, partition) => ({ partition, replicas }))
+    .filter(({ partition }) => only.length === 0 || only.includes(partition))
+    .map(({ partition, replicas }) => {
+      const moving = inProgress.get(partition)
+      return {
+        partition,
+        factor: moving === undefined ? replicas.length : moving.replicas.length - moving.removing.length,
+      }
+    })
+  const assignments = (await plannerFor(client, ids)).distribute(chosen)
+  return chosen.map(({ partition, factor }, at) => {
+    const replicas = assignments[at] ?? null
+    if (replicas !== null) return { partition, replicas }
+    const available = factor > ids.length ? `only ${ids.length}` : 'too few that are not cordoned'
+    throw new UsageError(
+      `Partition ${partition} has ${pluralize(factor, 'replica')}, but --brokers has ${available}.`,
+      'Give at least that many brokers, or use --partition N=BROKERS to change the number of replicas.',
+    )
+  })
+}
+
+/** `0=4,5,6`. */
+function parseAssignment(text: string): PartitionMove {
+  const [partition = '', brokers = ''] = text.split('=')
+  if (!text.includes('='))
+    throw new UsageError(`"${text}" has no brokers`, 'Use the form PARTITION=BROKERS, as in 0=1,2,3.')
+  return { partition: unsigned(partition), replicas: parseIds(brokers) }
+}
+
+function parseIds(text: string): readonly number[] {
+  const ids = text.split(',').map(unsigned)
+  if (new Set(ids).size !== ids.length) throw new UsageError(`"${text}" lists a broker twice`, 'Give each broker once.')
+  return ids
+}
+
+function unsigned(text: string): number {
+  const trimmed = text.trim()
+  if (!/^\d{1,9}$/.test(trimmed))
+    throw new UsageError(`"${text}" is not a number`, 'Use partition numbers and broker ids.')
+  return Number(trimmed)
+}
+
+function printReassignments(inProgress: readonly Reassignment[], options: ReassignOptions): void {
+  const only = options.partition?.map(unsigned)
+  const shown = inProgress.filter(({ partition }) => only === undefined || only.includes(partition))
+  if (options.json === true) for (const one of shown) printJson(one)
+  else if (shown.length === 0) printError('No reassignments are in progress.\n')
+  else
+    printTable(
+      ['TOPIC', 'PARTITION', 'REPLICAS', 'ADDING', 'REMOVING'],
+      shown.map(({ topic, partition, replicas, adding, removing }) => [
+        topic,
+        partition,
+        replicas.join(','),
+        adding.join(',') || '-',
+        removing.join(',') || '-',
+      ]),
+    )
+}
+
+/** Reads a file of `kafka-reassign-partitions --reassignment-json-file`. Throws `UsageError` unless every entry can be used. */
+function readReassignments(file: string): readonly MoveTarget[] {
+  const { version = 1, partitions } = (readJson(file, FORM) ?? {}) as Record<string, unknown>
+  if (version !== 1) throw new UsageError(`${file} has the unknown version ${JSON.stringify(version)}.`, FORM)
+  if (!Array.isArray(partitions) || partitions.length === 0) throw new UsageError(`${file} lists no partitions.`, FORM)
+  const targets = new Map<string, MoveTarget>()
+  for (const [at, entry] of partitions.entries()) {
+    const origin = `Entry ${at + 1} of ${file}`
+    const target = parseEntry(entry, origin)
+    const name = `${target.topic}-${target.partition}`
+    if (targets.has(name)) throw new UsageError(`${origin} repeats ${name}.`, 'Give each partition once.')
+    targets.set(name, target)
+  }
+  return [...targets.values()]
+}
+
+function parseEntry(entry: unknown, origin: string): MoveTarget {
+  const { topic, partition, replicas, log_dirs: directories } = (entry ?? {}) as Record<string, unknown>
+  const to: readonly unknown[] = Array.isArray(replicas) ? replicas : []
+  if (typeof topic !== 'string' || !isId(partition) || to.length === 0 || !to.every(isId))
+    throw new UsageError(`${origin} needs a topic, a partition number and a list of broker ids.`, FORM)
+  if (new Set(to).size < to.length) throw new UsageError(`${origin} lists a broker twice.`, 'Give each broker once.')
+  if ([directories ?? []].flat().some((directory) => directory !== 'any'))
+    throw new UsageError(
+      `${origin} names a log directory, but this command moves replicas only between brokers.`,
+      'Use "any" in log_dirs, and then millrace disk move.',
+    )
+  return { topic, partition, to }
+}
+
+function isId(value: unknown): value is number {
+  return typeof value === 'number' && Number.isInteger(value) && value >= 0
+}

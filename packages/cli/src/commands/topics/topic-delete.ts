@@ -1,0 +1,46 @@
+import type { Admin, TopicMetadata } from '@millrace/client'
+import { confirm, type ConfirmOptions, showsEffects } from '../../confirm.ts'
+import { type ClusterOptions, withClient } from '../../connect.ts'
+import { note, print, printJson } from '../../output.ts'
+import { rejectProtected, requireSameTopic, topicDeletionEffects } from '../../topic-effects.ts'
+import { progressLines } from '../backups/restore.ts'
+
+/** Deletes a topic after a restore point. If none can be taken, a person is asked again, and a script goes on. */
+export async function deleteTopic(name: string, options: ClusterOptions & ConfirmOptions): Promise<void> {
+  await withClient(options, async (client) => {
+    const { admin } = client
+    const shown = showsEffects(options) ? await admin.describeTopic(name) : null
+    if (shown !== null) {
+      const effects = async () => [...(await topicDeletionEffects(client, shown)), await describeRecovery(admin)]
+      if (!(await confirm(options, { question: `Delete topic ${name}?`, effects }))) return
+    }
+    await deleteWithPoint(admin, name, shown)
+    if (options.json === true) printJson({ topic: name, deleted: true })
+    else print(`Deleted topic ${name}.\n`)
+  })
+}
+
+/** `confirmed` is the topic that a person has agreed to delete, or null if nobody was asked. */
+async function deleteWithPoint(admin: Admin, name: string, confirmed: TopicMetadata | null): Promise<void> {
+  const request = { onProgress: progressLines(), ...(confirmed !== null && { topicId: confirmed.topicId }) }
+  const { problem, hasBucket } = await admin.backUpAndDeleteTopic(name, request)
+  if (problem === null) return note(`To bring it back, run: millrace topic undelete ${name}`)
+  if (hasBucket) {
+    await rejectProtected(admin, name)
+    note(`No last restore point was taken of topic ${name}: ${problem}.`)
+    const effects = () => ['Records that no earlier restore point has cannot be recovered.']
+    await confirm({ yes: confirmed === null }, { question: 'Delete it anyway?', effects })
+  }
+  if (confirmed !== null) await requireSameTopic(admin, confirmed)
+  await admin.deleteTopic(name)
+}
+
+function describeRecovery(admin: Admin): Promise<string> {
+  return admin.backupStatus({ timeoutMs: 5_000 }).then(
+    (status) =>
+      status === null
+        ? 'The cluster takes no restore points, so this cannot be undone.'
+        : 'A restore point is taken first, for millrace topic undelete.',
+    () => 'This can be undone only if the cluster has a bucket.',
+  )
+}

@@ -1,0 +1,293 @@
+import { describeTopicRisks, viewCluster } from '@millrace/operations'
+import { commandText, durationText, ErrorCode, inheritingCompanions, pluralize, sizeText } from '@millrace/base'
+import { type Client, isAuthorizationError, KafkaError, type RemoteLog, type TopicMetadata } from '@millrace/client'
+import { parseBoolean } from '@millrace/settings'
+import { newReplicas } from '../../balance/replication-factor.ts'
+import { confirm, type ConfirmOptions } from '../../confirm.ts'
+import { type ClusterOptions, withClient } from '../../connect.ts'
+import { partlyDone, UsageError } from '../../failure.ts'
+import { note, print, printError, printJson, printTable, displayName } from '../../output.ts'
+import { withProgramName } from '../../program-name.ts'
+import { changeLine, parseChanges, previewChanges, type SettingOptions } from '../../setting-changes.ts'
+import { parseSettings } from '../../setting-units.ts'
+
+interface CreateOptions extends ClusterOptions {
+  readonly partitions?: number
+  readonly replicationFactor?: number
+  readonly config?: readonly string[]
+  readonly ifNotExists?: boolean
+}
+
+export async function createTopic(name: string, options: CreateOptions): Promise<void> {
+  const { partitions, replicationFactor } = options
+  const configs = parseSettings(options.config)
+  await withClient(options, async ({ admin }) => {
+    const wanted = {
+      name,
+      ...(partitions === undefined ? {} : { partitions }),
+      ...(replicationFactor === undefined ? {} : { replicationFactor }),
+      configs,
+    }
+    let created = true
+    await admin.createTopic(wanted).catch((error: unknown) => {
+      if (
+        options.ifNotExists !== true ||
+        !(error instanceof KafkaError) ||
+        error.code !== ErrorCode.TOPIC_ALREADY_EXISTS
+      )
+        throw error
+      created = false
+    })
+    if (options.json === true) printJson({ topic: name, created })
+    else print(created ? `Created topic ${name}.\n` : `Topic ${name} exists already.\n`)
+  })
+}
+
+export async function listTopics(options: ClusterOptions & { readonly internal?: boolean }): Promise<void> {
+  await withClient(options, async ({ admin }) => {
+    const topics = (await admin.listTopics()).filter(({ internal }) => options.internal === true || !internal)
+    if (options.json === true) for (const topic of topics) printJson(summary(topic))
+    else if (topics.length === 0)
+      printError(withProgramName('There are no topics. Create one with: millrace topic create NAME\n'))
+    else
+      printTable(
+        ['TOPIC', 'PARTITIONS', 'REPLICAS', 'UNDER-REPLICATED', 'LEADERLESS'],
+        topics
+          .map(summary)
+          .map((topic) => [topic.topic, topic.partitions, topic.replicas, topic.underReplicated, topic.leaderless]),
+      )
+  })
+}
+
+function summary(topic: TopicMetadata): {
+  topic: string
+  partitions: number
+  replicas: number
+  underReplicated: number
+  leaderless: number
+} {
+  return {
+    topic: topic.name,
+    partitions: topic.partitions.length,
+    replicas: topic.partitions[0]?.replicas.length ?? 0,
+    underReplicated: topic.partitions.filter(({ isr, replicas }) => isr.length < replicas.length).length,
+    leaderless: topic.partitions.filter(({ leader }) => leader < 0).length,
+  }
+}
+
+export async function describeTopic(name: string | undefined, options: ClusterOptions): Promise<void> {
+  if (name === undefined)
+    throw new UsageError(
+      'No topic was given.',
+      'Give the name of a topic, or use --unavailable-partitions to list the partitions without a leader.',
+    )
+  await withClient(options, async (client) => {
+    const topic = await client.admin.describeTopic(name)
+    const configs = (await client.admin.topicConfigs(name)).filter(({ source }) => source === 'topic')
+    const isTiered = configs.some((entry) => entry.name === 'remote.storage.enable' && parseBoolean(entry.value ?? ''))
+    const tiers = isTiered ? await fetchTiers(client, topic) : []
+    const partitions = await Promise.all(
+      topic.partitions.map(async (partition, at) => ({
+        ...(await withOffsets(client, name, partition)),
+        ...tiers[at],
+      })),
+    )
+    if (options.json === true)
+      return printJson({
+        topic: name,
+        topicId: topic.topicId,
+        internal: topic.internal,
+        configs: Object.fromEntries(configs.map((entry) => [entry.name, entry.value])),
+        partitions,
+      })
+    print(`Topic ${name}, id ${topic.topicId}\n`)
+    for (const { name: key, value } of configs) print(`  ${key}=${displayName(value ?? '')}\n`)
+    printTable(
+      ['PARTITION', 'LEADER', 'EPOCH', 'REPLICAS', 'IN SYNC', 'EARLIEST', 'LATEST'],
+      partitions.map(({ partition, leader, leaderEpoch, replicas, isr, earliest, latest }) => [
+        partition,
+        leader < 0 ? 'none' : leader,
+        leaderEpoch,
+        replicas.join(','),
+        isr.join(','),
+        earliest ?? '-',
+        latest ?? '-',
+      ]),
+    )
+    if (isTiered) printTiers(tiers)
+  })
+}
+
+/** A tiered partition, as its leader reports it. What is unknown is null. */
+interface Tiers {
+  readonly earliestLocal: number | null
+  readonly localBytes: number | null
+  readonly remote: RemoteLog | null
+}
+
+async function fetchTiers({ admin }: Client, { name, partitions }: TopicMetadata): Promise<readonly Tiers[]> {
+  const topicPartitions = partitions.map(({ partition }) => ({ topic: name, partition }))
+  const unknown =
+    (what: string) =>
+    (error: Error): never[] => {
+      note(`The ${what} are unknown: ${error.message}`)
+      return []
+    }
+  const [starts, directories] = await Promise.all([
+    admin.partitionOffsets(topicPartitions, 'earliest-local').catch(unknown('local start offsets')),
+    admin.logDirs.describe(undefined, { partitions: topicPartitions }).catch(unknown('sizes')),
+  ])
+  const led = directories.flatMap(({ broker, replicas }) =>
+    replicas.filter(({ partition, moving }) => !moving && partitions[partition]?.leader === broker),
+  )
+  const replicas = new Map(led.map((replica) => [replica.partition, replica]))
+  return partitions.map(({ partition }, at) => {
+    const { bytes = null, remote = null } = replicas.get(partition) ?? {}
+    return { earliestLocal: starts[at] ?? null, localBytes: bytes, remote }
+  })
+}
+
+function printTiers(tiers: readonly Tiers[]): void {
+  print('\nTiered storage\n')
+  printTable(
+    ['PARTITION', 'EARLIEST LOCAL', 'LOCAL', 'REMOTE', 'TO UPLOAD', 'WAITING'],
+    tiers.map(({ earliestLocal, localBytes, remote }, partition) => [
+      partition,
+      earliestLocal ?? '-',
+      ...[localBytes, remote?.bytes, remote?.pendingBytes].map((bytes) =>
+        typeof bytes === 'number' ? sizeText(bytes) : '-',
+      ),
+      remote === null || remote.pendingBytes === 0 ? '-' : durationText(remote.pendingMs),
+    ]),
+  )
+}
+
+type Partition = TopicMetadata['partitions'][number]
+
+/** Adds the offsets of a partition; null if it has no leader or the leader does not respond. */
+async function withOffsets(
+  client: Client,
+  topic: string,
+  partition: Partition,
+): Promise<Partition & { earliest: number | null; latest: number | null }> {
+  const none = { earliest: null, latest: null }
+  if (partition.leader < 0) return { ...partition, ...none }
+  return { ...partition, ...(await client.admin.offsets(topic, partition.partition).catch(() => none)) }
+}
+
+interface AlterOptions extends ClusterOptions, SettingOptions, ConfirmOptions {
+  readonly partitions?: number
+  readonly replicationFactor?: number
+}
+
+export async function alterTopic(name: string, options: AlterOptions): Promise<void> {
+  const changes = parseChanges(options)
+  const { partitions, replicationFactor: factor } = options
+  if (partitions === undefined && factor === undefined && Object.keys(changes).length === 0)
+    throw new UsageError(
+      'There is nothing to change.',
+      'Use --partitions, --replication-factor, --config key=value or --delete-config key.',
+    )
+  const hasSettings = Object.keys(changes).length > 0
+  await withClient(options, async ({ admin }) => {
+    // These are several requests, so all are checked before the first one changes anything.
+    let preview = await previewChanges(admin, { type: 'topic', name }, changes)
+    // A change of settings alone needs no permission to describe the topic.
+    const before = (partitions ?? factor) === undefined ? [] : (await admin.describeTopic(name)).partitions
+    if (factor !== undefined) await checkFactor(admin, name, { factor, minInSync: changes['min.insync.replicas'] })
+    if (partitions !== undefined && hasSettings) await admin.alterTopicConfigs(name, changes, { validateOnly: true })
+    const effects = () => alterationEffects(admin, name, options)
+    if (!(await confirm(options, { question: `Change topic ${name}?`, effects }))) return
+    // If a command was interrupted between the two, rerunning it does the rest.
+    const grows = partitions !== undefined && before.length !== partitions
+    // New partitions first, because a quota or a missing broker can still prevent them.
+    if (grows) {
+      await admin.createPartitions(name, partitions, { validateOnly: true })
+      note('The partition count cannot be reduced later. Keys may now map to different partitions.')
+      await admin.createPartitions(name, partitions)
+    }
+    if (hasSettings)
+      await admin.alterTopicConfigs(name, changes).catch((error: unknown) => {
+        throw grows
+          ? partlyDone(`Topic ${name} has ${partitions} partitions now, but the same settings as before.`, error)
+          : error
+      })
+    const moves = factor === undefined ? [] : await changeFactor(admin, name, factor)
+    if (grows) preview += changeLine('partitions', before.length, partitions)
+    const [moved] = moves
+    if (moved !== undefined && factor !== undefined)
+      preview += changeLine('replication factor', (before[moved.partition] ?? before[0])?.replicas.length ?? 0, factor)
+    if (options.json === true)
+      printJson({
+        topic: name,
+        configs: changes,
+        partitions: partitions ?? null,
+        ...(factor !== undefined && { replicationFactor: factor }),
+      })
+    else if (grows || hasSettings || moves.length > 0) print(`Changed topic ${name}.\n${preview}`)
+    else print(`Topic ${name} has ${already(options)} already.\n`)
+    if (moves.length > 0)
+      note(`Its replicas are being reassigned. To check progress: millrace topic reassign ${commandText(name)}`)
+  })
+}
+
+/** Checks a change, and says what it would lose. */
+async function alterationEffects(
+  admin: Client['admin'],
+  name: string,
+  options: AlterOptions,
+): Promise<readonly string[]> {
+  const { partitions } = options
+  const changes = parseChanges(options)
+  if (Object.keys(changes).length > 0) await admin.alterTopicConfigs(name, changes, { validateOnly: true })
+  const risks = await describeTopicRisks(admin, name, { changes, partitions }).catch((error: unknown) => {
+    // A change of settings needs no permission to describe the topic.
+    if (!isAuthorizationError(error)) throw error
+    return ['the effects are unknown, because this user may not describe it']
+  })
+  return risks.map((risk) => `Topic ${name}: ${risk}.`)
+}
+
+/** Reassigns a topic and the companions that hold its records. Resolves with the moves of the topic itself. */
+async function changeFactor(
+  admin: Client['admin'],
+  name: string,
+  factor: number,
+): Promise<ReturnType<typeof newReplicas>> {
+  const view = await viewCluster(admin)
+  const companions = inheritingCompanions(name).filter((companion) =>
+    view.topics.some((topic) => topic.name === companion),
+  )
+  const plans = new Map([name, ...companions].map((topic) => [topic, newReplicas(view, topic, factor)]))
+  for (const [topic, moves] of plans) if (moves.length > 0) await admin.reassign(topic, moves)
+  return plans.get(name) ?? []
+}
+
+function already({ partitions, replicationFactor }: AlterOptions): string {
+  const texts = [
+    ...(partitions === undefined ? [] : [`${partitions} partitions`]),
+    ...(replicationFactor === undefined ? [] : [pluralize(replicationFactor, 'replica')]),
+  ]
+  return texts.join(' and ')
+}
+
+/** Throws if there are too few brokers, or if nobody could write to the topic with so few replicas. */
+async function checkFactor(
+  admin: Client['admin'],
+  topic: string,
+  { factor, minInSync }: { readonly factor: number; readonly minInSync: string | null | undefined },
+): Promise<void> {
+  const view = await viewCluster(admin)
+  newReplicas(view, topic, factor)
+  const [running] = view.brokers.filter(({ isRunning }) => isRunning)
+  // Without a setting of its own the topic has that of the brokers.
+  const isRemoved = minInSync === null && running !== undefined
+  const settings = isRemoved ? await admin.brokerConfigs(running.id) : await admin.topicConfigs(topic)
+  const present = settings.find(({ name }) => name === 'min.insync.replicas')?.value
+  const min = Number(minInSync ?? present ?? 1)
+  if (min > factor)
+    throw new UsageError(
+      `Topic ${topic} needs ${min} replicas in sync for a write with acks=all (min.insync.replicas), so it cannot have ${factor}.`,
+      `Lower that setting in the same command: --config min.insync.replicas=${factor}`,
+    )
+}

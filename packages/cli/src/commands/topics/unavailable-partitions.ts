@@ -1,0 +1,27 @@
+import type { ClusterOptions } from '../../connect.ts'
+import { withClient } from '../../connect.ts'
+import { printError, printJson, printTable } from '../../output.ts'
+
+/** Lists partitions without a leader, which cannot be written or read, of one topic or of all. */
+export async function unavailablePartitions(name: string | undefined, options: ClusterOptions): Promise<void> {
+  await withClient(options, async ({ admin }) => {
+    const topics = name === undefined ? await admin.listTopics() : [await admin.describeTopic(name)]
+    const found = topics.flatMap((topic) =>
+      topic.partitions
+        .filter(({ leader }) => leader < 0)
+        .map(({ partition, replicas, offlineReplicas }) => ({
+          topic: topic.name,
+          partition,
+          replicas,
+          offlineReplicas,
+        })),
+    )
+    if (options.json === true) for (const one of found) printJson(one)
+    else if (found.length === 0) printError('Every partition has a leader.\n')
+    else
+      printTable(
+        ['TOPIC', 'PARTITION', 'REPLICAS', 'OFFLINE'],
+        found.map((one) => [one.topic, one.partition, one.replicas.join(','), one.offlineReplicas.join(',')]),
+      )
+  })
+}
