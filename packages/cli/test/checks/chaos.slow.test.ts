@@ -1,0 +1,55 @@
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import { aclsFor, createTestCluster } from '@millrace/testing'
+import { afterAll, describe, expect, it } from 'vitest'
+import { runProcess } from '../cli-process.ts'
+import { connectTo, propertiesFile } from '../command.ts'
+
+const directory = mkdtempSync(join(tmpdir(), 'millrace-chaos-test-'))
+afterAll(() => rmSync(directory, { recursive: true, force: true }))
+
+describe('millrace chaos', () => {
+  it('runs its clients on a cluster of the user, reports, and leaves nothing there', async () => {
+    await using cluster = await createTestCluster({ nodes: 3, topics: { orders: {} } })
+    const login = await cluster.addApplication({ kind: 'chaos' })
+    const out = join(directory, 'own')
+    const { code, stdout } = await runProcess(['chaos', ...connectTo(login), '-m', '0.05', '--out', out, '--json'])
+    const report = JSON.parse(stdout)
+    expect(report).toMatchObject({ environment: 'own', violations: [], faults: [], skipped: [] })
+    expect(report.operations).toBeGreaterThan(100)
+    expect(code).toBe(0)
+    expect(readdirSync(out).toSorted((a, b) => (a < b ? -1 : 1))).toEqual([
+      'clients.log',
+      'history.jsonl',
+      'report.html',
+      'report.json',
+    ])
+    const topics = (await cluster.client.admin.listTopics()).map(({ name }) => name)
+    expect(topics.filter((name) => !name.startsWith('__'))).toEqual(['orders'])
+    expect(await cluster.client.admin.groups.list()).toEqual([])
+  })
+
+  it.each(aclsFor({ user: 'chaos', kind: 'chaos' }))(
+    'names the missing ACL $operation on a $resourceType',
+    async (missing) => {
+      const acls = aclsFor({ user: 'chaos', kind: 'chaos' }).filter((acl) => !isDeepStrictEqual(acl, missing))
+      await using cluster = await createTestCluster({ users: { chaos: 'secret' }, acls })
+      const file = propertiesFile(cluster.login('chaos'))
+      const { code, stderr } = await runProcess([
+        'chaos',
+        '--command-config',
+        file,
+        '-m',
+        '0.02',
+        '--out',
+        join(directory, 'denied'),
+      ])
+      expect(stderr).toMatch(
+        new RegExp(`millrace acl add --user chaos --${missing.resourceType} \\S+ --allow ${missing.operation}`),
+      )
+      expect(code).toBe(missing.operation === 'delete' ? 0 : 1)
+    },
+  )
+})

@@ -1,0 +1,35 @@
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, describe, expect, it, vi } from 'vitest'
+import { run } from '../command.ts'
+
+const directory = mkdtempSync(join(tmpdir(), 'millrace-chaos-test-'))
+afterAll(() => rmSync(directory, { recursive: true, force: true }))
+
+describe('millrace chaos', () => {
+  it.each([
+    [['--faults', 'wiped'], /"wiped" is unknown[^]*The faults are kill, pause/],
+    [['--faults', 'pauze'], /Did you mean pause/],
+    [['--faults', ','], /--faults: "" is unknown/],
+    [['--nodes', '2'], /2 nodes cannot tolerate a node failure[^]*--nodes 3/],
+    [['--minutes', '0'], /It must be a positive number/],
+    [['--containers', 'a'], /Add -b host:port/],
+    [['-b', '127.0.0.1:1', '--in', 'processes'], /your cluster is already running/],
+    [['-b', '127.0.0.1:1', '--faults', 'kill'], /Name its containers with --containers/],
+    [['--in', 'processes', '--faults', 'power-cut', '--out', directory], /power-cut is not possible in processes/],
+  ])('refuses %j, and says what to do', async (args, problem) => {
+    const { code, stdout, stderr } = await run(['chaos', ...args])
+    expect(stderr).toMatch(problem)
+    expect({ code, stdout }).toEqual({ code: 2, stdout: '' })
+    expect(readdirSync(directory)).toEqual([])
+  })
+
+  it('takes the settings of the connection from the same variable as other commands', async () => {
+    vi.stubEnv('MILLRACE_COMMAND_CONFIG', join(directory, 'missing.properties'))
+    const { code, stderr } = await run(['chaos', '-b', '127.0.0.1:1', '--out', join(directory, 'never')])
+    vi.unstubAllEnvs()
+    expect(stderr).toContain('missing.properties cannot be read')
+    expect(code).toBe(1)
+  })
+})

@@ -1,0 +1,93 @@
+import { aclsFor } from '@millrace/client'
+import { APPLICATION_ACLS } from '@millrace/client/internal'
+import { createTestCluster, type TestCluster } from '@millrace/testing'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { type Ended, jsonLines, run } from '../command.ts'
+
+let cluster: TestCluster
+
+const acl = (...args: string[]): Promise<Ended> => run(['acl', ...args, '-b', cluster.bootstrap.join(',')])
+
+beforeAll(async () => {
+  const properties = {
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'super.users': 'User:ANONYMOUS',
+  }
+  cluster = await createTestCluster({ properties })
+})
+
+afterAll(() => cluster?.close())
+
+describe('millrace acl', () => {
+  it('adds ACLs, lists those that apply to a resource, and removes them', async () => {
+    const rule = ['--topic', 'ord', '--prefixed', '--user', 'ann', '--allow', 'read,write']
+    expect(await acl('add', ...rule)).toEqual({ code: 0, stdout: '2 ACLs were added.\n', stderr: '' })
+    await acl('add', '--cluster', '--user', '*', '--deny', 'alter', '--host', '10.0.0.1')
+    const orders = { resourceType: 'topic', resourceName: 'ord', patternType: 'prefixed', principal: 'User:ann' }
+    expect(jsonLines(await acl('list', '--topic', 'orders', '--json'))).toMatchObject([orders, orders])
+    expect((await acl('list')).stdout).toMatch(
+      /^RESOURCE +NAME .*\ncluster +kafka-cluster +User:\* +deny +alter +10\.0\.0\.1\ntopic +ord… +User:ann +allow +read +\*\n/,
+    )
+    expect((await acl('remove', ...rule)).stdout).toBe('2 ACLs were removed.\n')
+    expect(await acl('remove', ...rule)).toMatchObject({ code: 1, stderr: expect.stringContaining('No matching ACL') })
+    expect(await acl('remove', ...rule, '--if-exists')).toMatchObject({ code: 0, stdout: '' })
+    const none = ['list', '--user', 'ann']
+    expect(await acl(...none)).toEqual({ code: 0, stdout: '', stderr: 'No ACLs were found.\n' })
+    expect(await acl(...none, '--json')).toEqual({ code: 0, stdout: '', stderr: '' })
+  })
+
+  it('knows the retry topic of a worker, and the scheduler', async () => {
+    const names = async (options: string) =>
+      jsonLines(await acl('add', ...options.split(' '), '--user', 'u', '--dry-run', '--json')).map(
+        (one) => one['resourceName'],
+      )
+    for (const kind of ['consumer', 'queue'])
+      expect(await names(`--for ${kind} --topic a --group g --retry-topic __retry.g`)).toEqual(
+        expect.arrayContaining(['__retry.g', '__scheduled.__retry.g']),
+      )
+    expect(await names('--for scheduler --topic a')).toEqual(expect.arrayContaining(['a', '__scheduled.a']))
+  })
+
+  it('grants and revokes the ACLs of a kind of application', async () => {
+    const billing = '--for consumer --user billing --topic orders,returns,refunds-* --group billing'.split(' ')
+    const listed = async () => jsonLines(await acl('list', '--user', 'billing', '--json'))
+    const expected = aclsFor({
+      user: 'billing',
+      kind: 'consumer',
+      topics: ['orders', 'returns', 'refunds-*'],
+      group: 'billing',
+    })
+    expect(jsonLines(await acl('add', ...billing, '--dry-run', '--json'))).toEqual(expected)
+    expect(await listed()).toEqual([])
+    expect((await acl('add', ...billing)).stdout).toMatch(
+      /topic +refunds-… +User:billing +allow +read[^]*4 ACLs were added/,
+    )
+    expect(new Set(await listed())).toEqual(new Set(expected))
+    expect((await acl('remove', ...billing)).stdout).toBe('4 ACLs were removed.\n')
+  })
+
+  it.each([
+    ['--for queue --topic jobs', 'The ACLs for "queue" require --group.'],
+    [
+      '--for producer --topic a --group g',
+      'do not use --group.\nThe parameters of this kind are --topic, --transactional-id.',
+    ],
+    ['--for producer --topic a --allow read', 'cannot be used with'],
+    ['--for producer --topic a --prefixed', "'orders-*'"],
+    ['--for producer --topic a,', 'non-empty'],
+    ['--topic a --output b --allow read', 'require --for'],
+    ['--for everything', Object.keys(APPLICATION_ACLS).join(', ')],
+  ])('refuses %s', async (args, message) => {
+    const { code, stderr } = await acl('add', '--user', 'ann', ...args.split(' '))
+    expect(stderr).toContain(message)
+    expect(code).toBe(2)
+  })
+
+  it('says what is missing or wrong in an ACL', async () => {
+    expect(await acl('add', '--user', 'ann', '--allow', 'read')).toMatchObject({ code: 2 })
+    expect((await acl('add', '--topic', 't', '--allow', 'read')).stderr).toContain('--user ann')
+    expect((await acl('add', '--topic', 't', '--user', 'ann')).stderr).toContain('--allow read,write')
+    expect((await acl('add', '--topic', 't', '--group', 'g', '--user', 'ann', '--allow', 'read')).code).toBe(2)
+    expect((await acl('add', '--topic', 't', '--user', 'ann', '--allow', 'fly')).stderr).toContain('read')
+  })
+})
