@@ -17,7 +17,7 @@ const SLOW = `${PACKAGES}/test/**/*.slow.test.ts`
 const PLANTED = `${PACKAGES}/test/**/*.planted.test.ts`
 const SMOKE = 'test-e2e/test/smoke.test.ts'
 const CONNECTORS = 'test-e2e/test/connectors/**/*.test.ts'
-const CONTAINERS = 'test-e2e/test/containers*.test.ts'
+const CONTAINERS = 'test-e2e/test/containers/**/*.test.ts'
 
 /** Timeouts detect a hang and say nothing about speed, because CI machines are busy at times. */
 const EVERY_SUITE: Settings = {

@@ -20,7 +20,7 @@ prints the seed and the shortest sequence of requests that shows it. Needs Linux
   --parallel N      sequences at the same time (default 8; 1 with several brokers)
   --brokers N       brokers in each cluster (default 1); with several, the coordinators move between requests
   --kafka-port N    uses the Apache Kafka that runs at this port of 127.0.0.1, with the settings in test-e2e/src/compat/compare/settings.ts
-  --record FILE     asks only Apache Kafka, and writes its responses for the quick test in test-e2e/test/compare.test.ts
+  --record FILE     asks only Apache Kafka, and writes its responses for the quick test in test-e2e/test/compat/compare.test.ts
   --json            prints the report as JSON`
 
 const { values } = program(USAGE, {

@@ -1,0 +1,35 @@
+import { beforeAll, describe, expect, it } from 'vitest'
+import { HISTORY, MIB, sizesAt } from '../../src/bench/aged/contents.ts'
+import type { Usage } from '../../src/bench/aged/probed-node.ts'
+import { bytesRead, bytesReadOfWritten, tables } from '../../src/bench/aged/report.ts'
+import { type AgedRun, type Phase, runAged } from '../../src/bench/aged/run.ts'
+import { CLI } from '../../src/harness/cluster/node-program.ts'
+
+/** The last segments are larger than what a start may read of them. */
+const SIZES = { ...sizesAt(0.002), lastSegmentBytes: 20 * MIB, appendedBytes: MIB / 2 }
+
+describe('a node with an aged log directory', () => {
+  let run: AgedRun
+
+  beforeAll(async () => {
+    run = await runAged({ sizes: SIZES, main: CLI, stepTimeoutMs: 240_000 })
+  })
+
+  const startOf = (phase: Phase): Usage => run.steps.find((step) => step.phase === phase)?.usage as Usage
+
+  it('answers every request with what was written', () => {
+    expect(run.steps.filter(({ failure }) => failure !== null)).toEqual([])
+    expect(run.steps.at(-1)).toMatchObject({ phase: 'after its own stop', step: 'stop' })
+    expect(tables(new Map([['small', run]]))).toContain(`| failed steps | 0 of ${run.steps.length} |`)
+  })
+
+  it.each(['after a clean stop', 'after its own stop'] as const)('reads little at a start %s', (phase) => {
+    expect(bytesRead(startOf(phase))).toBeLessThan(2 * MIB)
+    expect(startOf(phase).readBytes[`${HISTORY}-0`]).toBeGreaterThan(0)
+  })
+
+  it('reads at most 16 MiB of each partition with rising timestamps that was being written at a kill', () => {
+    expect(bytesReadOfWritten(startOf('after a kill'))).toBeGreaterThan(0)
+    expect(bytesReadOfWritten(startOf('after a kill'))).toBeLessThanOrEqual(16 * MIB)
+  })
+})

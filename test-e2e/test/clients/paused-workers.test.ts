@@ -1,0 +1,35 @@
+// A worker that stands still for longer than its session may not go on with orders that others have handled meanwhile.
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { OrderRun } from '../../src/faults/orders/order-run.ts'
+import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+
+const SESSION_MS = 6_000
+const ORDERS = 4_000
+
+let cluster: ProcessCluster
+let run: OrderRun
+
+beforeAll(async () => {
+  cluster = await ProcessCluster.start(3, [
+    ...FEW_INTERNAL_PARTITIONS,
+    `group.consumer.min.session.timeout.ms=${SESSION_MS}`,
+    `group.consumer.session.timeout.ms=${SESSION_MS}`,
+    'group.consumer.min.heartbeat.interval.ms=1000',
+    'group.consumer.heartbeat.interval.ms=1000',
+  ])
+  const rate = { orders: ORDERS, durationMs: 16_000 }
+  run = new OrderRun(cluster, { client: 'millrace', workers: 2, sessionMs: SESSION_MS, ...rate })
+})
+
+afterAll(async () => {
+  await run?.stop()
+  await cluster?.stop()
+})
+
+it('a worker that stood still handles nothing that the group has committed meanwhile', async () => {
+  await run.begin()
+  await run.fail({ kind: 'pause', workers: [0], brokers: [], afterMs: 0, forMs: SESSION_MS + 3_000 })
+  const outcome = await run.finish()
+  expect(outcome).toMatchObject({ lost: [], committedEarly: [], outOfOrder: [], handledTooLate: [], trouble: [] })
+  expect(outcome.handled).toBe(ORDERS)
+})

@@ -1,0 +1,32 @@
+// One of three real nodes stays broken until kcat has written and read every partition. `npm run e2e -- sick-node` measures how long that takes.
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { whyNoNamespaces } from '@millrace/chaos'
+import { hasKcat } from '../../src/harness/cluster/clients/writers.ts'
+import { SickCluster } from '../../src/faults/sick-node/sick-cluster.ts'
+
+const missing = whyNoNamespaces() ?? (hasKcat() ? null : 'kcat is not installed')
+const why = missing === null ? '' : ` (skipped: ${missing}; npm run setup -- programs installs programs)`
+const TIMEOUT_MS = 180_000
+/** Records that are written this long after the fault has begun cannot be through before it takes effect. */
+const ONSET_MS = 2_000
+
+describe.skipIf(missing !== null)(`running and new clients write and read all partitions${why}`, () => {
+  let cluster: SickCluster
+
+  beforeAll(async () => {
+    cluster = await SickCluster.prepare(TIMEOUT_MS)
+    await cluster.start()
+  })
+
+  afterAll(() => cluster?.[Symbol.asyncDispose]())
+
+  it('while a broker is partitioned from its peers', async () => {
+    const { says } = await cluster.suffer('a broker is partitioned from its peers', ONSET_MS)
+    expect(says).toContain('isolated')
+  })
+
+  it('while the disk of the active controller hangs', async () => {
+    const { says } = await cluster.suffer('the disk of the active controller hangs', ONSET_MS)
+    expect(says.join()).toMatch(/disk-stalled|no answer/)
+  })
+})

@@ -1,0 +1,88 @@
+// Runs `dev` in the image as docs/start/recipes.md does. MILLRACE_IMAGE names an image to use instead of the one of deploy/compose.yaml.
+import { execFile, spawnSync } from 'node:child_process'
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { GenericContainer, Network, Wait } from 'testcontainers'
+import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { createClient } from '@millrace/client'
+import { freePorts } from '@millrace/testing'
+import { readBack } from '../../src/harness/cluster/clients/read-back.ts'
+
+const RECIPES = join(import.meta.dirname, '../../recipes')
+const IMAGE = process.env['MILLRACE_IMAGE'] ?? 'millrace:local'
+/** Detects a hang. */
+const TIMEOUT_MS = 240_000
+const BUILD_TIMEOUT_MS = 1_200_000
+
+const hasEngine = spawnSync('docker', ['info'], { stdio: 'ignore' }).status === 0
+
+async function run(program: string, args: readonly string[], variables: object = {}): Promise<string> {
+  return (await promisify(execFile)(program, args, { env: { ...process.env, ...variables } })).stdout
+}
+
+/** A command for an application that writes a record. Unlike `millrace produce`, it goes on after a busy machine has let it wait for seconds. */
+function writing(bootstrap: string): string {
+  return `for try in 1 2 3 4 5; do millrace produce orders -b ${bootstrap} -p 0 --value "order 1" && exit; done; exit 1`
+}
+
+describe.skipIf(!hasEngine)('the command dev of the image', () => {
+  beforeAll(async () => {
+    if (process.env['MILLRACE_IMAGE'] === undefined)
+      await run('docker', [
+        'compose',
+        '-f',
+        join(import.meta.dirname, '../../../deploy/compose.yaml'),
+        'build',
+        '-q',
+        'n1',
+      ])
+  }, BUILD_TIMEOUT_MS)
+
+  it('serves the host and another container on one port, without being told an address', async () => {
+    const [port = 0] = await freePorts(1)
+    await using network = await new Network().start()
+    await using _ = await new GenericContainer(IMAGE)
+      .withCommand(['dev', '--port', String(port), '--topic', 'orders'])
+      .withNetwork(network)
+      .withNetworkAliases('kafka')
+      .withExposedPorts({ container: port, host: port })
+      .withWaitStrategy(Wait.forLogMessage('Millrace is ready'))
+      .withStartupTimeout(TIMEOUT_MS)
+      .start()
+    const beside = ['run', '--rm', '--network', network.getName(), '--entrypoint', 'sh', IMAGE]
+    await run('docker', [...beside, '-c', writing(`kafka:${port}`)])
+    await using client = createClient({ bootstrap: [`127.0.0.1:${port}`] })
+    expect((await client.admin.describeCluster()).brokers).toMatchObject([{ host: '127.0.0.1', port }])
+    expect((await readBack([`127.0.0.1:${port}`], 'orders', 0)).values).toContain('order 1')
+  })
+
+  it('passes the recipe for Testcontainers', async () => {
+    const args = ['--test', '--test-reporter=tap', join(RECIPES, 'testcontainers/orders.test.ts')]
+    expect(await run(process.execPath, args)).toContain('# pass 1\n')
+  })
+
+  it('serves the application and the host in the recipe for Compose', async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'millrace-recipe-'))
+    cpSync(join(RECIPES, 'compose'), directory, { recursive: true })
+    const application = `(${writing('$KAFKA_BROKERS')}) && until millrace schema list --registry $SCHEMA_REGISTRY_URL; do sleep 1; done`
+    writeFileSync(join(directory, 'Dockerfile'), `FROM ${IMAGE}\nENTRYPOINT ${application}\n`)
+    const [port, consolePort] = await freePorts(2)
+    const project = ['compose', '--project-directory', directory, '-p', `millrace-recipe-${process.pid}`]
+    const compose = (...args: string[]) =>
+      run('docker', [...project, ...args], { KAFKA_PORT: port, CONSOLE_PORT: consolePort })
+    onTestFinished(async () => {
+      await compose('down', '--volumes', '--rmi', 'local')
+      rmSync(directory, { recursive: true })
+    })
+    await compose('run', '--rm', 'app')
+
+    const page = async (): Promise<string> => (await fetch(`http://127.0.0.1:${consolePort}/topics`)).text()
+    await expect.poll(page, { timeout: TIMEOUT_MS, interval: 500 }).toContain('href="/topics/payments"')
+    expect((await readBack([`127.0.0.1:${port}`], 'orders', 0)).values).toContain('order 1')
+    await using client = createClient({ bootstrap: [`127.0.0.1:${port}`] })
+    const orders = (await client.admin.listTopics()).find(({ name }) => name === 'orders')
+    expect(orders?.partitions).toHaveLength(6)
+  })
+})

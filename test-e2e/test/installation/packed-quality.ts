@@ -1,0 +1,48 @@
+// The tests of `installation.test.ts` for what npm's users see of a tarball before they run it.
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { beforeAll, describe, expect, it } from 'vitest'
+import { runProgram } from '../../../packages/node/testing/test/run-program.ts'
+import { readManifest, ROOT, workspacePackages } from '../../../scripts/workspace.ts'
+import { npmInstall } from '../../src/harness/npm-install.ts'
+
+/** The versions are fixed, so that a new rule does not fail an unrelated change. */
+const LINTERS = ['publint@0.3.25', '@arethetypeswrong/cli@0.18.5']
+
+/** The manifests of the published packages. */
+const PUBLISHED = [
+  readManifest(ROOT),
+  ...Array.from(workspacePackages(ROOT).values(), ({ manifest }) => manifest),
+].filter((manifest) => manifest.private !== true)
+
+/** `directory` does not exist yet. `tarballs` resolves with the directory that has them. */
+export function testPackedQuality(directory: string, tarballs: () => Promise<string>, timeoutMs: number): void {
+  const lint = (name: string, ...args: string[]) => runProgram(directory, [join('node_modules', '.bin', name), ...args])
+
+  beforeAll(async () => {
+    mkdirSync(directory)
+    writeFileSync(join(directory, 'package.json'), '{}')
+    await Promise.all([npmInstall(['--ignore-scripts', ...LINTERS], { cwd: directory }), tarballs()])
+  }, timeoutMs)
+
+  describe.each(PUBLISHED)('$name', ({ name, version }) => {
+    const tarball = async () => join(await tarballs(), `${name.replace('@', '').replace('/', '-')}-${version}.tgz`)
+
+    it('passes publint', async () => {
+      const result = await lint('publint', 'run', await tarball(), '--strict')
+      expect(result).toEqual({ code: 0, output: expect.not.stringMatching(/Errors|Warnings/) as string })
+    })
+
+    it('has the right types in every module resolution', async () => {
+      const result = await lint('attw', await tarball(), '--no-definitely-typed')
+      expect(result).toEqual({ code: 0, output: expect.stringContaining('No problems found') as string })
+    })
+
+    it('has a README with its install command and without relative links', async () => {
+      const readme = execFileSync('tar', ['-xOf', await tarball(), 'package/README.md'], { encoding: 'utf8' })
+      expect(readme).toMatch(new RegExp(`^npm install .*${name}\\s`, 'm'))
+      expect(readme).not.toMatch(/\]\((?!https?:|#)/)
+    })
+  })
+}

@@ -1,0 +1,28 @@
+// A few kills of `npm run e2e -- registries`.
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { RegistryRun, SETTINGS } from '../../src/faults/registries/registry-run.ts'
+
+const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
+
+let cluster: ProcessCluster
+let run: RegistryRun
+beforeAll(async () => {
+  cluster = await ProcessCluster.start(3, [...SETTINGS, ...FEW_INTERNAL_PARTITIONS])
+  run = await RegistryRun.begin(cluster, SEED)
+})
+afterAll(async () => {
+  await run?.stop()
+  await cluster?.stop()
+})
+
+it('schema registries lose nothing and agree, although each is killed, and a broker too', async () => {
+  for (const registry of [0, 1, 2]) {
+    await run.progress()
+    await run.fail({ registry, isPause: false, broker: registry === 1 ? registry : null, forMs: 500 })
+  }
+  await run.progress()
+  const { schemas, crashes, faults } = await run.finish()
+  expect(faults).toEqual([])
+  expect({ crashes, hasSchemas: schemas > 0 }).toEqual({ crashes: 0, hasSchemas: true })
+})

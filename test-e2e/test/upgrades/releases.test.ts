@@ -1,0 +1,145 @@
+// Tests that the present version works with what released versions have left: clusters of other sizes, faulty batches and command lines.
+import { execFile } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
+import { createClient } from '@millrace/client'
+import { recordCount, splitBatches } from '@millrace/records'
+import { CompressionTypes, Kafka, logLevel } from 'kafkajs'
+import { afterEach, describe, expect, it } from 'vitest'
+import { ClusterView, waitFor } from '../../src/harness/cluster/cluster-view.ts'
+import { segmentFiles } from '../../src/harness/cluster/disk/log-files.ts'
+import { MILLRACE } from '../../src/harness/cluster/node-program.ts'
+import { ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { readBack } from '../../src/harness/cluster/clients/read-back.ts'
+import { releasedMain, releasedProgram, releases, upgradeNode } from '../../src/harness/cluster/released-program.ts'
+
+const TOPIC = 'upgraded'
+
+let cluster: ProcessCluster
+let view: ClusterView
+
+/** Runs the command line of a release. Returns its output. */
+async function runReleased(release: string, ...args: readonly string[]): Promise<string> {
+  const connected = [await releasedMain(release), ...args, '--bootstrap', cluster.bootstrap.join()]
+  const running = promisify(execFile)(process.execPath, connected)
+  running.child.stdin?.end('one\ntwo\n')
+  return (await running).stdout
+}
+
+describe.each(releases)('release %s', (release) => {
+  afterEach(() => cluster?.stop())
+
+  it.each([1, 5])(
+    'may have founded a cluster of size %i, which goes on during and after the upgrade',
+    async (count) => {
+      cluster = await ProcessCluster.start(count, [], await releasedProgram(release))
+      view = new ClusterView(cluster)
+      const clusterId = async (): Promise<string> => {
+        const admin = new Kafka({ brokers: cluster.bootstrap, logLevel: logLevel.NOTHING }).admin()
+        await admin.connect()
+        const { clusterId } = await admin.describeCluster()
+        await admin.disconnect()
+        return clusterId
+      }
+      const founded = await clusterId()
+      await view.createTopic(TOPIC, [cluster.nodes.map(({ id }) => id)])
+      const producer = new Kafka({ brokers: cluster.bootstrap, logLevel: logLevel.NOTHING }).producer()
+      await producer.connect()
+      const written: string[] = []
+      const write = async (value: string): Promise<void> => {
+        await producer.send({ topic: TOPIC, messages: [{ value }] })
+        written.push(value)
+      }
+      await write('released')
+      for (const node of cluster.nodes) {
+        await node.kill('SIGTERM')
+        node.start(MILLRACE)
+        await node.listening()
+        await view.inSync(TOPIC, count)
+        await write(`upgraded ${node.id}`)
+      }
+      await producer.disconnect()
+      await Promise.all(cluster.nodes.map((node) => node.kill('SIGKILL')))
+      await cluster.startAll()
+      expect(await clusterId()).toBe(founded)
+      expect((await readBack(cluster.bootstrap, TOPIC, 0)).values).toEqual(written)
+    },
+  )
+
+  it('may have written wrong timestamps in compressed batches, but only old records are deleted', async () => {
+    const checks = ['log.retention.check.interval.ms=500']
+    cluster = await ProcessCluster.start(1, checks, await releasedProgram(release))
+    view = new ClusterView(cluster)
+    const old = String(Date.now() - 7 * 86_400_000)
+    const producer = new Kafka({ brokers: cluster.bootstrap, logLevel: logLevel.NOTHING }).producer()
+    await producer.connect()
+    for (const [topic, second] of [
+      ['young', undefined],
+      ['old', old],
+    ] as const) {
+      await view.createTopic(topic, [[1]], { 'retention.ms': '-1', 'segment.ms': '100' })
+      // kafkajs uses the timestamp of the first record for the batch if the last record has none.
+      const messages = [
+        { value: 'first', timestamp: old },
+        { value: 'second', ...(second && { timestamp: second }) },
+      ]
+      await producer.send({ topic, compression: CompressionTypes.GZIP, messages })
+      await sleep(200)
+      await producer.send({ topic, messages: [{ value: 'last' }] })
+    }
+    await producer.disconnect()
+    await upgradeNode(cluster, 1)
+    for (const topic of ['young', 'old']) await view.setConfig(topic, 'retention.ms', '3600000')
+    const values = async (topic: string): Promise<string[]> => (await readBack(cluster.bootstrap, topic, 0)).values
+    await waitFor('old records to be deleted', 60_000, async () => ((await values('old')).length === 1 ? true : null))
+    expect([await values('old'), await values('young')]).toEqual([['last'], ['first', 'second', 'last']])
+  })
+
+  it('may have compacted all records of a compressed batch away, which can be read now', async () => {
+    cluster = await ProcessCluster.start(1, ['log.cleaner.backoff.ms=100'], await releasedProgram(release))
+    view = new ClusterView(cluster)
+    const often = { 'segment.ms': '100', 'min.cleanable.dirty.ratio': '0', 'max.compaction.lag.ms': '100' }
+    await view.createTopic('prices', [[1]], { 'cleanup.policy': 'compact', ...often })
+    const kafka = new Kafka({ brokers: cluster.bootstrap, logLevel: logLevel.NOTHING })
+    // The last batch of a producer keeps its header when its records are gone, so each value needs a producer of its own.
+    for (const value of ['old', 'new', 'newest']) {
+      const producer = kafka.producer({ idempotent: true })
+      await producer.connect()
+      const messages = [{ key: value === 'newest' ? 'other' : 'price', value }]
+      await producer.send({ topic: 'prices', compression: CompressionTypes.GZIP, messages })
+      await producer.disconnect()
+      await sleep(300)
+    }
+    const compacted = (): true | null =>
+      cluster
+        .node(1)
+        .lines()
+        .some(({ event }) => event === 'log compacted')
+        ? true
+        : null
+    await waitFor('a compaction', 60_000, compacted)
+    // The first compaction may have seen only the first record. Clients cannot read the result of every release, so count on disk.
+    const stored = (): number =>
+      segmentFiles(cluster.node(1).data, 'prices', 0, '.log')
+        .flatMap((file) => Array.from(splitBatches(readFileSync(file))))
+        .reduce((sum, batch) => sum + recordCount(batch, 0), 0)
+    await waitFor('the old record to be removed', 60_000, () => stored() === 2 || null)
+    await upgradeNode(cluster, 1)
+    expect((await readBack(cluster.bootstrap, 'prices', 0)).values).toEqual(['new', 'newest'])
+    await using client = createClient({ bootstrap: cluster.bootstrap })
+    const offsets: number[] = []
+    for await (const { offset } of client.consumer({ assign: [{ topic: 'prices' }], until: 'end' }))
+      offsets.push(offset)
+    expect(offsets).toEqual([1, 2])
+  })
+
+  it('has a command line that works with the present version', async () => {
+    cluster = await ProcessCluster.start(1)
+    await runReleased(release, 'topic', 'create', 'orders', '--partitions', '1')
+    await runReleased(release, 'produce', 'orders')
+    const read = await runReleased(release, 'consume', 'orders', '--until-end')
+    expect(read.trim().split('\n')).toEqual(['one', 'two'])
+    expect(await runReleased(release, 'topic', 'list')).toContain('orders')
+  })
+})
