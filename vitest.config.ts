@@ -53,7 +53,7 @@ const IN_PACKAGES: Settings = {
 export const SUITES: Readonly<Record<string, Settings>> = {
   fast: {
     ...IN_PACKAGES,
-    include: [`${PACKAGES}/test/**/*.test.ts`, SMOKE],
+    include: [`${PACKAGES}/{test,examples}/**/*.test.ts`, SMOKE],
     exclude: ['**/node_modules/**', SLOW, PLANTED],
   },
   slow: { ...IN_PACKAGES, include: [SLOW] },

@@ -108,7 +108,7 @@ interface Examples {
 
 /** Copies an example into the project, and returns the first line that it prints. */
 async function runExample({ project, scope, source }: Examples, name: string, bootstrap: string): Promise<string> {
-  const program = source(`packages/sdk/streams/test/example/${name}.ts`)
+  const program = source(`packages/sdk/streams/examples/${name}.ts`)
   writeFileSync(join(project, `${name}.ts`), program.replaceAll('@millrace/', `${scope}/`))
   const example = spawn('node', [`${name}.ts`, bootstrap], {
     cwd: project,

@@ -7,7 +7,7 @@ import { createTestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished } from 'vitest'
 import { connectTo, type Ended, jsonLines, run } from '../command.ts'
 
-const EXAMPLE = fileURLToPath(new URL('../../../sdk/streams/test/example/revenue.ts', import.meta.url))
+const EXAMPLE = fileURLToPath(new URL('../../../sdk/streams/examples/revenue.ts', import.meta.url))
 
 it('says whether a program can continue with the state of its application', async () => {
   await using cluster = await createTestCluster({ topics: { orders: {} } })

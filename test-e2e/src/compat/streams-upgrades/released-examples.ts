@@ -3,7 +3,7 @@ import { cpSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:f
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
-export const EXAMPLES = 'packages/sdk/streams/test/example'
+export const EXAMPLES = 'packages/sdk/streams/examples'
 
 /** Stands in for the language model of one example, which is too large for a test: it knows two words of each team. */
 const MODEL = `const TEAMS = [/invoice|paid/, /parcel|sent/, /broken|lid/]

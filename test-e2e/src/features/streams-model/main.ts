@@ -15,7 +15,7 @@ Sorts three messages with a model, as docs/streams/async.md shows. The first run
 const LIBRARY = '@huggingface/transformers@4'
 const ROOT = join(import.meta.dirname, '../../../..')
 const PROJECT = join(ROOT, '.cache/streams-model')
-const EXAMPLE = 'packages/sdk/streams/test/example/support.ts'
+const EXAMPLE = 'packages/sdk/streams/examples/support.ts'
 const TEAMS = ['billing', 'delivery', 'repair']
 
 /** A standalone project, with the packages of this checkout. */

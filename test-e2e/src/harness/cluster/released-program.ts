@@ -48,10 +48,14 @@ export async function upgradeNode(cluster: ProcessCluster, id: number): Promise<
   await cluster.startAll()
 }
 
-/** Where a release has a path of this checkout. In the first releases, `packages/` has no groups. */
+/**
+ * Translates a path of this checkout to the layout of a release. Early releases have the streams examples in `test/`,
+ * and the first ones have no groups in `packages/`.
+ */
 export function releasedPath(commit: string, path: string): string {
-  const hasGroups = git('cat-file', '-e', `${commit}:packages/core`).status === 0
-  return hasGroups ? path : path.replace(/^packages\/(?!cli\b)[^/]+/, 'packages')
+  const has = (directory: string): boolean => git('cat-file', '-e', `${commit}:${directory}`).status === 0
+  const grouped = has('packages/sdk/streams/examples') ? path : path.replace('streams/examples', 'streams/test/example')
+  return has('packages/core') ? grouped : grouped.replace(/^packages\/(?!cli\b)[^/]+/, 'packages')
 }
 
 /** The text of a file as it was released. */

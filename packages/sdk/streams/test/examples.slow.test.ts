@@ -3,11 +3,11 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
-import { startCluster, stateFolder } from '../run/workers.ts'
+import { startCluster, stateFolder } from './run/workers.ts'
 
 /** The first lines that a program prints, without its colours and times. */
 async function output(name: string, { count, broker }: { count: number; broker: string }): Promise<string[]> {
-  const program = fileURLToPath(new URL(name, import.meta.url))
+  const program = fileURLToPath(new URL(`../examples/${name}`, import.meta.url))
   const cwd = await stateFolder()
   const child = spawn(process.execPath, [program, broker], { cwd, stdio: ['ignore', 'pipe', 'inherit'] })
   const lines: string[] = []
