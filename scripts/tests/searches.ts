@@ -41,7 +41,10 @@ const TEST_FILES = globSync(['packages/{cli,*/*}/{test,e2e}/**/*.test.ts', 'test
 const PLANTED_FILES = TEST_FILES.filter((path) => path.endsWith('.planted.test.ts'))
 const RANDOM_FILES = TEST_FILES.filter((path) => !PLANTED_FILES.includes(path) && isRandom(path))
 
-/** The suites that also run on clusters with TLS, SASL and ACLs, by their part. Those of the client are in the package of the test cluster. */
+/**
+ * The suites that also run on clusters with TLS, SASL and ACLs, by their part. The client's OpenTelemetry test is in
+ * the package of the test cluster.
+ */
 const SECURED_FILES = TEST_FILES.filter(
   (path) => !PLANTED_FILES.includes(path) && (HAS_SERVERS || !/[/\\]e2e[/\\]/.test(path)),
 ).flatMap((path) => {

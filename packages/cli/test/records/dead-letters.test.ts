@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { type Client, createClient, text } from '@millrace/client'
 import { createTestCluster } from '@millrace/testing'
 import { afterAll, expect, test } from 'vitest'
-import { runSnippet } from '../../../node/testing/test/client/snippets.ts'
+import { runSnippet } from '../../../sdk/client/test/integration/snippets.ts'
 import { QUICK_COORDINATORS } from '../../../node/testing/test/quick-groups.ts'
 import { connectTo, type Ended, jsonLines, run, start } from '../command.ts'
 

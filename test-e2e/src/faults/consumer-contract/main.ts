@@ -2,13 +2,13 @@
 // Takes ten minutes. Apache Kafka needs Java and KAFKA_LIBS.
 import type { ConnectionOptions } from '@millrace/client'
 import { createTestCluster, type TestClusterOptions } from '@millrace/testing'
-import { type Mode, MODES } from '../../../../packages/node/testing/test/client/contract/application.ts'
+import { type Mode, MODES } from '../../../../packages/sdk/client/test/integration/contract/application.ts'
 import {
   EVENTS,
   PROGRAM_PROPERTIES,
   type ProgramEvent,
   RandomProgram,
-} from '../../../../packages/node/testing/test/client/contract/random-program.ts'
+} from '../../../../packages/sdk/client/test/integration/contract/random-program.ts'
 import { hasKafka } from '../../harness/cluster/clients/kafka-tools.ts'
 import { apacheKafka } from '../../harness/cluster/node-program.ts'
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'

@@ -6,8 +6,8 @@ import { W3CTraceContextPropagator } from '@opentelemetry/core'
 import { MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics'
 import { InMemorySpanExporter, type ReadableSpan, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { runSnippet } from './snippets.ts'
-import { connectTarget } from './target.ts'
+import { runSnippet } from '../../../../sdk/client/test/integration/snippets.ts'
+import { connectTarget } from '../../../../sdk/client/test/integration/target.ts'
 
 const { connection, client, newTopic } = await connectTarget()
 const exporter = new InMemorySpanExporter()

@@ -1,7 +1,7 @@
 import { type Client, createClient, type WorkGroup, type WorkPart } from '@millrace/client'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { createTestCluster, type TestCluster } from '../../src/index.ts'
-import { QUICK_COORDINATORS, quickClient } from '../quick-groups.ts'
+import { createTestCluster, type TestCluster } from '../../../../node/testing/src/index.ts'
+import { QUICK_COORDINATORS, quickClient } from '../../../../node/testing/test/quick-groups.ts'
 
 let cluster: TestCluster
 let members: Client

@@ -11,9 +11,9 @@ import {
 } from '@millrace/client'
 import { type ClientWorld, createClientIn } from '@millrace/client/internal'
 import { expect, test } from 'vitest'
-import { PROCESS } from '../../../../sdk/client/src/process-world.ts'
-import { createTestCluster, type TestCluster } from '../../src/index.ts'
-import { QUICK_COORDINATORS } from '../quick-groups.ts'
+import { PROCESS } from '../../src/process-world.ts'
+import { createTestCluster, type TestCluster } from '../../../../node/testing/src/index.ts'
+import { QUICK_COORDINATORS } from '../../../../node/testing/test/quick-groups.ts'
 import { connectTarget } from './target.ts'
 
 const { connection, client, newName, newTopic } = await connectTarget()

@@ -13,9 +13,9 @@ import {
 } from '@millrace/client'
 import { createClientIn } from '@millrace/client/internal'
 import { afterAll, describe, expect, test, vi } from 'vitest'
-import { PROCESS } from '../../../../sdk/client/src/process-world.ts'
-import { createTestCluster } from '../../src/index.ts'
-import { QUICK_COORDINATORS } from '../quick-groups.ts'
+import { PROCESS } from '../../src/process-world.ts'
+import { createTestCluster } from '../../../../node/testing/src/index.ts'
+import { QUICK_COORDINATORS } from '../../../../node/testing/test/quick-groups.ts'
 
 const cluster = await createTestCluster({ acls: [], properties: QUICK_COORDINATORS, timeoutMs: 60_000 })
 const { admin } = cluster.client

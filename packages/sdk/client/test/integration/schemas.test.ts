@@ -1,7 +1,7 @@
 import type { ConsumedRecord, DecodingError, Format } from '@millrace/client'
 import { expect, test } from 'vitest'
-import { schemaRegistry } from '../../../../sdk/registry/src/index.ts'
-import { FakeRegistry } from '../../../../sdk/registry/test/fake-registry.ts'
+import { schemaRegistry } from '../../../registry/src/index.ts'
+import { FakeRegistry } from '../../../registry/test/fake-registry.ts'
 import { connectTarget } from './target.ts'
 
 const target = await connectTarget()

@@ -1,6 +1,6 @@
-import { createTestCluster, type TestCluster } from '@millrace/testing'
+import { createTestCluster, type TestCluster } from '../../../../node/testing/src/index.ts'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { FEW_PARTITIONS } from '../quick-groups.ts'
+import { FEW_PARTITIONS } from '../../../../node/testing/test/quick-groups.ts'
 
 /** A member that has read a record when its process is paused, and the reasons of its rebalances. */
 async function afterStandstill({ client }: TestCluster) {

@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline'
 import { pipeline } from 'node:stream/promises'
 import { describe, expect, it } from 'vitest'
 import { connectTarget } from './target.ts'
-import { retryingKafka } from '../retrying-kafka.ts'
+import { retryingKafka } from '../../../../node/testing/test/retrying-kafka.ts'
 
 const { connection, client, newTopic } = await connectTarget()
 

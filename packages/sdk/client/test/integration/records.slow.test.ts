@@ -2,7 +2,7 @@ import { type Client, type ConsumedRecord } from '@millrace/client'
 import { CompressionTypes } from 'kafkajs'
 import { describe, expect, it } from 'vitest'
 import { connectTarget } from './target.ts'
-import { retryingKafka } from '../retrying-kafka.ts'
+import { retryingKafka } from '../../../../node/testing/test/retrying-kafka.ts'
 
 const { connection, client, newTopic } = await connectTarget()
 const kafka = retryingKafka({ ...connection, connection })

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { createTestCluster, text } from '../../src/index.ts'
-import { QUICK_COORDINATORS, quickClient } from '../quick-groups.ts'
+import { createTestCluster, text } from '../../../../node/testing/src/index.ts'
+import { QUICK_COORDINATORS, quickClient } from '../../../../node/testing/test/quick-groups.ts'
 
 test.each(['classic', 'consumer'] as const)(
   'a running consumer (protocol %s) joins again after its group was deleted',

@@ -1,5 +1,5 @@
 import { afterAll, expect, inject, test } from 'vitest'
-import { createTestCluster } from '../../../src/index.ts'
+import { createTestCluster } from '../../../../../node/testing/src/index.ts'
 import { MODES } from './application.ts'
 import { EVENTS, PROGRAM_PROPERTIES, RandomProgram } from './random-program.ts'
 

@@ -1,7 +1,7 @@
 import { createClient, text } from '@millrace/client'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { expect, it, onTestFinished } from 'vitest'
-import { createTestCluster } from '../../src/index.ts'
+import { createTestCluster } from '../../../../node/testing/src/index.ts'
 
 it('a group reads from the follower in its rack, and from the leader when that follower dies', async () => {
   await using cluster = await createTestCluster({ nodes: 3, racks: ['a', 'b', 'c'] })

@@ -2,7 +2,7 @@ import { parseProperties } from '@millrace/base'
 import { connectionOptions, createClient, text } from '@millrace/client'
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { createTestCluster } from '../../src/index.ts'
+import { createTestCluster } from '../../../../node/testing/src/index.ts'
 
 const PAGE = readFileSync(new URL('../../../../../docs/develop/managed-kafka.md', import.meta.url), 'utf8')
 

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type ConsumedRecord, type GroupConsumerOptions, json, text } from '@millrace/client'
 import { describe, expect, test } from 'vitest'
-import type { TestCluster } from '../../src/index.ts'
+import type { TestCluster } from '../../../../node/testing/src/index.ts'
 import { connectTarget } from './target.ts'
-import { quickClient } from '../quick-groups.ts'
+import { quickClient } from '../../../../node/testing/test/quick-groups.ts'
 
 const { connection, client, cluster, newName, newTopic: newEmptyTopic } = await connectTarget()
 const utf8 = (bytes: Uint8Array | null): string => Buffer.from(bytes ?? []).toString()

@@ -11,10 +11,10 @@ import {
 } from '@millrace/client'
 import { createClientIn } from '@millrace/client/internal'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
-import { PROCESS } from '../../../../sdk/client/src/process-world.ts'
-import { RegistryError } from '../../../../sdk/registry/src/index.ts'
-import { createTestCluster } from '../../src/index.ts'
-import { QUICK_COORDINATORS } from '../quick-groups.ts'
+import { PROCESS } from '../../src/process-world.ts'
+import { RegistryError } from '../../../registry/src/index.ts'
+import { createTestCluster } from '../../../../node/testing/src/index.ts'
+import { QUICK_COORDINATORS } from '../../../../node/testing/test/quick-groups.ts'
 
 const cluster = await createTestCluster({ acls: [], properties: QUICK_COORDINATORS, timeoutMs: 60_000 })
 const { admin } = cluster.client

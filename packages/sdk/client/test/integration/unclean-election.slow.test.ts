@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { createTestCluster, text } from '../../src/index.ts'
-import { FEW_PARTITIONS } from '../quick-groups.ts'
+import { createTestCluster, text } from '../../../../node/testing/src/index.ts'
+import { FEW_PARTITIONS } from '../../../../node/testing/test/quick-groups.ts'
 
 test('a member reads all records of the new leader, although these have passed its position', async () => {
   await using cluster = await createTestCluster({ nodes: 5, properties: FEW_PARTITIONS })

@@ -1,7 +1,7 @@
 import { BatchError, type KafkaError } from '@millrace/client'
 import { describe, expect, it } from 'vitest'
 import { connectTarget } from './target.ts'
-import { retryingKafka } from '../retrying-kafka.ts'
+import { retryingKafka } from '../../../../node/testing/test/retrying-kafka.ts'
 
 const { connection, client, newName, newTopic } = await connectTarget()
 const { admin } = client

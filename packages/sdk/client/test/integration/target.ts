@@ -2,8 +2,8 @@
 // cluster named by MILLRACE_TEST_BOOTSTRAP=host:port,…
 import type { Client, ClientOptions, ConnectionOptions } from '@millrace/client'
 import { afterAll } from 'vitest'
-import { createTestCluster, type TestCluster } from '../../src/index.ts'
-import { QUICK_COORDINATORS, quickClient } from '../quick-groups.ts'
+import { createTestCluster, type TestCluster } from '../../../../node/testing/src/index.ts'
+import { QUICK_COORDINATORS, quickClient } from '../../../../node/testing/test/quick-groups.ts'
 
 const given = process.env['MILLRACE_TEST_BOOTSTRAP']?.split(',') ?? null
 let made = 0

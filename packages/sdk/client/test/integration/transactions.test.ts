@@ -2,7 +2,7 @@
 import type { Producer } from 'kafkajs'
 import { afterAll, describe, expect, test } from 'vitest'
 import { connectTarget } from './target.ts'
-import { retryingKafka } from '../retrying-kafka.ts'
+import { retryingKafka } from '../../../../node/testing/test/retrying-kafka.ts'
 
 const { connection, client, newName, newTopic } = await connectTarget()
 const kafka = retryingKafka({ ...connection, connection })

@@ -2,10 +2,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Draw } from '@millrace/base'
 import { type ConnectionOptions, DecodingError } from '@millrace/client'
 import { createClientIn } from '@millrace/client/internal'
-import { SeededRandom } from '@millrace/runtime'
-import { PROCESS } from '../../../../../sdk/client/src/process-world.ts'
-import type { ClientSocket, ClientWorld } from '../../../../../sdk/client/src/world.ts'
-import { QUICK_COORDINATORS } from '../../quick-groups.ts'
+import { SeededRandom } from '../../../../../cluster/runtime/src/index.ts'
+import { PROCESS } from '../../../src/process-world.ts'
+import type { ClientSocket, ClientWorld } from '../../../src/world.ts'
+import { QUICK_COORDINATORS } from '../../../../../node/testing/test/quick-groups.ts'
 import {
   Application,
   type Instance,
