@@ -1,7 +1,5 @@
 import { expect, test } from 'vitest'
-import { curve } from '../../src/bench/versus/curve.ts'
 import { LOADS } from '../../src/bench/versus/loads.ts'
-import { picture } from '../../src/bench/versus/picture.ts'
 import { listVariants, type Plan, plays, splitByDeployment, windowSeconds } from '../../src/bench/versus/plan.ts'
 import { climb } from '../../src/bench/versus/ramp.ts'
 import { tables } from '../../src/bench/versus/report.ts'
@@ -77,25 +75,7 @@ test('a rate that both keep is equal, and only the warm rounds of Kafka count', 
 
 test('a load without a warm round of Kafka has an empty cell, and its figures appear nowhere', () => {
   expect(tables(RESULTS)).toContain('| Reading a backlog | – |  | – |')
-  expect(tables(RESULTS) + picture(RESULTS)).not.toContain('7,777')
-})
-
-test("the README's table has the production deployment, and no load with a fixed rate", () => {
-  const production = RESULTS.map((one) => ({ ...one, deployment: 'production' as const, version: '4.4.0' }))
-  const plain = result('Millrace', 'durable', { bulk: rounds([1]) })
-  expect(
-    tables([plain, ...production])
-      .split('\n\n')
-      .at(-1)
-      ?.split('\n'),
-  ).toEqual([
-    '| 3 nodes, 1 ms apart, with TLS and SASL | Millrace, with fsync | Kafka 4.4.0, without fsync |',
-    '| --- | --: | --: |',
-    '| 1 KB, default batches (records/s) | 80,000 | 40,000 |',
-    '| Offset commits (commits/s) | failed | 1,000 |',
-    '| Reading a backlog (records/s) | 123,000 |  |',
-    '| Peak memory, all nodes (MB) | 600 | 600 |',
-  ])
+  expect(tables(RESULTS)).not.toContain('7,777')
 })
 
 async function ramp(system: SystemName, windows: Partial<Window>[]): Promise<Result> {
@@ -114,15 +94,13 @@ test('the ramp ends when two windows at one rate pass the limit, and has no resu
 | 250 records/s |  | 30.0 |
 | 500 records/s | – | 150 |
 | Highest rate within 100 ms |  | 250 |`)
-  expect(curve(results)?.match(/<circle/g)).toHaveLength(4)
-  expect(curve(RESULTS)).toBeNull()
 })
 
 test('only loads that are bound by bytes have long windows, and no warm JVM is killed before the last deployment', () => {
   const long = LOADS.filter((load) => windowSeconds(load, PLAN) === 20)
   expect(long.map(({ name }) => name)).toEqual(['bulk', 'large', 'lz4', 'bulk-beside-idle'])
   expect(splitByDeployment(PLAN, DEPLOYMENTS)).toMatchObject([
-    { deployment: 'production', failovers: 0, systems: ['Kafka', 'before', 'Millrace'], loads: { length: 15 } },
+    { deployment: 'production', failovers: 0, systems: SYSTEMS, loads: { length: 15 } },
     { deployment: 'plain', failovers: 3, systems: SYSTEMS, loads: { length: 14 } },
   ])
 })
@@ -143,20 +121,7 @@ test('without Kafka there are no multiples', () => {
   expect(tables(RESULTS.filter(({ system }) => system !== 'Kafka'))).not.toContain('multiples')
 })
 
-test('the picture scales each load by its highest figure, and shows what is lost or has failed', () => {
-  const svg = picture(RESULTS)
-  const panels = Array.from(svg.matchAll(/<g .*/g), ([panel]) =>
-    Array.from(panel.matchAll(/class="bar ?(\w*)" y="\d+" width="([\d.]+)"/g), ([, color, width]) =>
-      `${color} ${width}`.trim(),
-    ),
-  )
-  expect(panels[0]).toEqual(['75.0', 'earlier 37.5', 'own 150.0'])
-  expect(panels[4]).toEqual(['100.0', 'lost 150.0'])
-  expect(svg).toContain('>failed<')
-  expect(svg).toContain('>not warm<')
-})
-
-test('the baseline program runs only the loads of producers, and the backlog is read in one column', () => {
+test('the backlog is read in one column', () => {
   const entrants = listVariants(PLAN)
   const loadsOf = (name: string): string[] =>
     LOADS.filter((load) => entrants.some((one) => nameOf(one) === name && plays(one, load, PLAN))).map(
@@ -168,9 +133,7 @@ test('the baseline program runs only the loads of producers, and the backlog is 
     'Millrace before',
     'Millrace',
     'Millrace, not synced',
-    'baseline',
   ])
-  expect(loadsOf('baseline')).toEqual(['bulk', 'large', 'lz4', 'zstd', 'one-by-one', 'ramp'])
   expect(loadsOf('Millrace')).toHaveLength(15)
   expect(loadsOf('Kafka, synced')).not.toContain('backlog')
 })

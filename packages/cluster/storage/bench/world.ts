@@ -2,7 +2,6 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Done, World } from '@millrace/base'
-import { encodeBatch } from '@millrace/records'
 import { memoryWorld, productionWorld } from '@millrace/runtime'
 import {
   DEFAULT_LOG_CONFIG,
@@ -72,16 +71,6 @@ export function createLogs(
         ),
       ),
     ),
-  )
-}
-
-/** A batch of about this size. */
-export function benchBatch(bytes: number): Uint8Array {
-  const records = Math.max(1, Math.round(bytes / 1024))
-  const value = new Uint8Array(Math.floor(bytes / records) - 16).map((_, i) => (i * 7) & 63)
-  return encodeBatch(
-    Array.from({ length: records }, (_, i) => ({ timestamp: Date.now() + i, key: null, value })),
-    { leaderEpoch: 0 },
   )
 }
 

@@ -1,12 +1,10 @@
 // Sets several Kafka clients for JavaScript beside each other: `sdk.ts --clients …` calls it. Each measurement is a process of its own, and the clients
 // take turns, so that all of them see the same machine. The result of a row is the median of the rounds.
 import { fork } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { createClient, type Client } from '../src/index.ts'
 import type { Answer, Job, Task } from './clients/measure.ts'
 import { type ComparedClient, type Comparison, markdown } from './comparison-table.ts'
-import { comparisonPicture } from './comparison-picture.ts'
 import { CLIENTS, install, type InstalledClient } from './installed-clients.ts'
 import { payload } from './payload.ts'
 
@@ -21,8 +19,6 @@ export interface CompareOptions {
   /** Only tasks with these names; if undefined, all but `idle`, which is slow. */
   readonly tasks?: string | undefined
   readonly json: boolean
-  /** The file for a picture of the result. */
-  readonly picture?: string | undefined
 }
 
 interface Row {
@@ -57,9 +53,8 @@ export async function compareClients(options: CompareOptions): Promise<void> {
   } finally {
     for (const topic of topics.values()) await client.admin.deleteTopic(topic)
   }
-  const { rounds, idempotent, json, picture } = options
+  const { rounds, idempotent, json } = options
   const comparison: Comparison = { clients: compared, node: process.version, rounds, idempotent }
-  if (picture !== undefined) writeFileSync(picture, comparisonPicture(comparison))
   process.stdout.write(json ? `${JSON.stringify(comparison)}\n` : markdown(comparison))
 }
 

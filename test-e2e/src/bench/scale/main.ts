@@ -1,18 +1,16 @@
 // Simulates clusters of up to a million partitions with the production controller, and prints how long they take to get over nine faults.
-import { writeFileSync } from 'node:fs'
 import { heapFlags } from '@millrace/cli'
 import { releasedCheckout } from '../../harness/cluster/released-program.ts'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
 import { inChild } from './children.ts'
 import type { ClusterOptions, Size } from './cluster.ts'
 import { type EventId, EVENTS, SCENES } from './jobs.ts'
-import { picture } from './picture.ts'
 import { THIS_CHECKOUT } from './product.ts'
 import { describeEvent, describeFencing, type Results, sizeName, tables } from './report.ts'
 import { RACKS } from './stub-broker.ts'
 
 const IDS = (Object.keys(EVENTS) as EventId[]).toSorted()
-const USAGE = `npm run e2e -- scale [--size PARTITIONS/BROKERS]... [--event ID]... [--before REVISION] [--picture FILE] [--json]
+const USAGE = `npm run e2e -- scale [--size PARTITIONS/BROKERS]... [--event ID]... [--before REVISION] [--json]
 Runs three production controllers with stub brokers in virtual time. A callback takes as long as the CPU time that it really used.
   --size               by default 10000/50, 200000/50 and 1000000/300
   --event              by default all:
@@ -24,7 +22,6 @@ ${IDS.map((id) => `${' '.repeat(25)}${id.padEnd(11)}${EVENTS[id]}`).join('\n')}
   --topic-partitions   the partitions of each topic (100)
   --waves              ends the rolling restart after this many groups of up to ten brokers (6)
   --whole-collections  makes each full garbage collection one pause, which shows what the other callbacks take without it
-  --picture            writes the curves to an SVG file
   --profile            writes a CPU profile of each simulated cluster into this directory
 The exit code is 1 if a bound was missed.`
 
@@ -36,7 +33,6 @@ const options = program(USAGE, {
   'latency-us': '250',
   'topic-partitions': '100',
   waves: '6',
-  picture: null,
   profile: null,
   'whole-collections': false,
   json: false,
@@ -104,7 +100,6 @@ async function run(): Promise<boolean> {
   if (values.event.includes('decisions')) for (const cluster of clusters) await measureDecisions(cluster, results)
   for (const cluster of clusters) await runEvents(cluster, results)
   process.stdout.write(`${values.json ? JSON.stringify(results) : `\n${tables(results)}`}\n`)
-  if (values.picture !== undefined) writeFileSync(values.picture, picture(results))
   return results.sizes.every(({ events }) => events.every(({ isMet }) => isMet))
 }
 

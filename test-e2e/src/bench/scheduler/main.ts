@@ -1,15 +1,13 @@
 // Measures delayed delivery beside BullMQ on Redis: the memory of waiting records, their lateness, and the pause at a failover.
 // Takes about fifteen minutes and 8 GB of disk. Needs Linux, micromamba and npm's registry.
-import { writeFileSync } from 'node:fs'
 import { program } from '../../harness/program.ts'
-import { barPairs } from '../../harness/report/bar-pairs.ts'
 import { markdownTable } from '../../harness/report/markdown-table.ts'
 import { startBullMq } from './bullmq.ts'
 import { fill, type Lateness, measureLateness } from './loads.ts'
 import { MillraceSystem } from './millrace.ts'
 import type { DelayingSystem } from './system.ts'
 
-const USAGE = `npm run e2e -- scheduler [--waiting 10000000] [--bullmq-waiting 200000] [--rate 1000] [--rate 5000] [--seconds 20] [--picture FILE] [--json]
+const USAGE = `npm run e2e -- scheduler [--waiting 10000000] [--bullmq-waiting 200000] [--rate 1000] [--rate 5000] [--seconds 20] [--json]
 
 Each system gets its waiting records, which are due in days. Then records with a delay of 2 s are scheduled at each rate, after a warm-up of half
 as many seconds. Then the leader of Millrace's schedule is killed under the first rate, and finally all nodes.`
@@ -18,7 +16,6 @@ const { values, say, whole } = program(USAGE, {
   'bullmq-waiting': '200000',
   rate: ['1000', '5000'],
   seconds: '20',
-  picture: null,
   json: false,
 })
 const rates = values.rate.map(Number)
@@ -98,16 +95,4 @@ Resident memory of the leader: ${number(residentMb)} MB
 Failover: the latest record was ${number(failover.maxMs)} ms late; early / missing / duplicates: ${faults([failover]).join(' / ')}
 From the start of all nodes until the schedule is loaded: ${coldStartSeconds.toFixed(1)} s`)
 if (values.json) process.stdout.write(`${JSON.stringify({ millrace, bullMq })}\n`)
-if (values.picture !== undefined) {
-  const rows = rates.map((rate, at) => {
-    const [own = 0, other = 0] = systems.map(({ lateness }) => lateness[at]?.p99Ms)
-    return { name: `${number(rate)} due records per second`, own, other }
-  })
-  const chart = {
-    title: 'Lateness of scheduled records, p99',
-    other: bullMq.name,
-    label: (ms: number) => `${number(ms)} ms`,
-  }
-  writeFileSync(values.picture, barPairs(chart, rows))
-}
 process.exit(faults([...millrace.lateness, failover]).some((count) => count > 0) ? 1 : 0)

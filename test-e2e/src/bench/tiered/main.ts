@@ -1,15 +1,14 @@
 // Writes far more than the brokers keep, and replays it from an S3 server with three clients. Compares the records, and measures speed, latency and requests.
 // Takes about six minutes, and needs kcat, Apache Kafka's jars and the S3 server.
-import { writeFileSync } from 'node:fs'
 import { sizeIn, sizeText } from '@millrace/base'
 import { hasKafka } from '../../harness/cluster/clients/kafka-tools.ts'
 import { hasKcat } from '../../harness/cluster/clients/writers.ts'
 import { TieredCluster } from '../../harness/cluster/tiered-cluster.ts'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
 import { measure } from './measure.ts'
-import { picture, report } from './report.ts'
+import { report } from './report.ts'
 
-const USAGE = `npm run e2e -- tiered [--bytes 5GB] [--local SIZE] [--cache 128MiB] [--rate 50MB] [--picture FILE.svg] [--json]
+const USAGE = `npm run e2e -- tiered [--bytes 5GB] [--local SIZE] [--cache 128MiB] [--rate 50MB] [--json]
 
 --local    what each broker retains of the topic; default: 200MB, or a tenth of --bytes if that is less
 --cache    each broker's cache on disk; a replay comes from the bucket only if this and the 64 MiB in memory are well below a third of --bytes
@@ -21,7 +20,6 @@ const { values, say } = program(USAGE, {
   local: null,
   cache: '128MiB',
   rate: '50MB',
-  picture: null,
   json: false,
 })
 
@@ -44,7 +42,6 @@ async function main(): Promise<boolean> {
     if (source === 'bucket' && traffic.bytes < bytes / 2)
       say(`Only ${sizeText(traffic.bytes)} were downloaded for ${client}. To measure the bucket, raise --bytes.`)
   const good = results.replays.every(({ isEqual }) => isEqual)
-  if (values.picture !== undefined) writeFileSync(values.picture, picture(results))
   if (values.json) process.stdout.write(`${JSON.stringify({ good, ...results })}\n`)
   site.hasFailed = !good
   return good

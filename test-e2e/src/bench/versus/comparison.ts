@@ -70,7 +70,7 @@ export class Comparison {
     this.clusters = clusters
     this.listener = listener
     const { nodes, deployment } = plan
-    const versions = { Kafka: tools.kafkaVersion, before: tools.before, Millrace: undefined, limit: undefined }
+    const versions = { Kafka: tools.kafkaVersion, before: tools.before, Millrace: undefined }
     this.results = listVariants(plan).map((variant) => ({
       ...variant,
       version: versions[variant.system],
@@ -122,7 +122,6 @@ export class Comparison {
   private async warmUpAll(spareMs: number): Promise<number> {
     const begunMs = performance.now()
     for (const cluster of new Set(this.contenders.map((contender) => contender.cluster))) {
-      if (cluster.system === 'limit') continue
       const nodeMs = Math.min(MAX_NODE_MIXED_MS, spareMs * NODE_MIXED_SHARE)
       const endMs = performance.now() + (cluster.system === 'Kafka' ? spareMs * KAFKA_MIXED_SHARE : nodeMs)
       const warmUp = { say: this.listener.say, isOver: () => performance.now() >= endMs }

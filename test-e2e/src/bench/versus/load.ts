@@ -7,8 +7,6 @@ const MEMORY = '-Xmx512m'
 /** Where the tools connect. */
 export interface Target {
   readonly bootstrap: readonly string[]
-  /** A file with more settings of the clients, such as those for TLS. */
-  readonly clientConfig?: string
 }
 
 export interface Produced {
@@ -45,22 +43,9 @@ export async function produce(target: Target, options: ProduceOptions): Promise<
   return { recordsPerSecond: Number(recordsPerSecond), medianMs: Number(medianMs), worstMs: Number(worstMs) }
 }
 
-/** Reads records in a new group, and returns how many came each second after the group was ready. */
-export async function consume(target: Target, topic: string, records: number): Promise<number> {
-  const amount = ['--num-records', `${records}`, '--timeout', '60000']
-  const topicArgs = ['--topic', topic, '--group', `${topic}-${Date.now()}`]
-  const out = await java('ConsumerPerformance', target, [...topicArgs, ...amount])
-  const figures = (out.trim().split('\n').at(-1) ?? '').split(', ').map(Number)
-  const [count = 0, rate = Number.NaN] = [figures[4], figures.at(-1)]
-  if (!(count >= records) || Number.isNaN(rate))
-    throw new Error(`the consumer did not read ${records} records: ${out.slice(-2_000)}`)
-  return rate
-}
-
-async function java(tool: string, { bootstrap, clientConfig }: Target, args: readonly string[]): Promise<string> {
+async function java(tool: string, { bootstrap }: Target, args: readonly string[]): Promise<string> {
   const libs = `${process.env['KAFKA_LIBS'] ?? ''}/*`
-  const config = clientConfig === undefined ? [] : ['--command-config', clientConfig]
-  const topicArgs = ['--bootstrap-server', bootstrap.join(), ...config]
+  const topicArgs = ['--bootstrap-server', bootstrap.join()]
   const child = spawn('java', [MEMORY, '-cp', libs, `org.apache.kafka.tools.${tool}`, ...topicArgs, ...args])
   let out = ''
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk: Buffer) => (out += chunk.toString()))

@@ -24,16 +24,13 @@ export interface Load {
   readonly consumer: Readonly<Record<string, string>>
 }
 
-/** The only kind of topic that the baseline program has. */
-export const USUAL_PARTITIONS = 6
-
 /** A topic with more partitions than this is slow to create and to delete. */
 export const FEW_PARTITIONS = 100
 
 const USUAL = {
   step: 'send',
   unit: 'record',
-  partitions: USUAL_PARTITIONS,
+  partitions: 6,
   idlePartitions: 0,
   writers: 1,
   recordBytes: 1_000,
@@ -103,10 +100,4 @@ export const LOADS: readonly Load[] = [
 /** Whether a load writes as many bytes as it can. The page cache would absorb a short window of it. */
 export function isByteBound({ step, rate }: Load): boolean {
   return step === 'send' && rate === 0
-}
-
-/** Whether the baseline program can serve a load. It knows only producers. */
-export function isPlainProduce({ step, readers, partitions, idlePartitions }: Load): boolean {
-  if (idlePartitions > 0) return false
-  return (step === 'send' || step === 'send-and-wait') && readers === 0 && partitions === USUAL_PARTITIONS
 }

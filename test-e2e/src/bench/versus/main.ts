@@ -1,16 +1,14 @@
-// Runs Apache Kafka and Millrace in turn under the same loads, beside a baseline program that does only the work that no broker can avoid.
+// Runs Apache Kafka and Millrace in turn under the same loads.
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { releasedMain } from '../../harness/cluster/released-program.ts'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
 import { Comparison } from './comparison.ts'
-import { curve } from './curve.ts'
 import { classPath, JavaClients, kafkaLibs } from './java-clients.ts'
 import { Link, restartWithNetem } from './link.ts'
 import { LOADS } from './loads.ts'
 import { Clusters, type Tools } from './measured-cluster.ts'
-import { picture } from './picture.ts'
 import { minSeconds, type Plan, splitByDeployment } from './plan.ts'
 import { tables } from './report.ts'
 import type { Result } from './results.ts'
@@ -26,7 +24,7 @@ For the latency beside other workloads on a cloud disk, see: npm run bench:versu
 
   --deployments a,b   of production (TLS, SASL, racks, a round trip of 1 ms between nodes), plain; default plain
   --loads a,b         of ${LOADS.map(({ name }) => name).join(', ')}; default all
-  --systems a,b       of Kafka, Millrace, baseline (or limit); default the first two
+  --systems a,b       of Kafka, Millrace; default both
   --kafka 4.4.0       the version of Kafka and its clients, which is downloaded once
   --before REVISION   also measures this version of Millrace, in the first column
   --flush a,b         the columns: default (only Millrace syncs), 'page cache' (neither does), durable (both do); default the first
@@ -35,7 +33,7 @@ For the latency beside other workloads on a cloud disk, see: npm run bench:versu
   --rounds 3          timed windows of each system in each load
   --long-seconds 20   the length of a window of bulk, large and lz4; default --seconds, if that is given
   --long-rounds N     their timed windows; default --rounds
-  --side-rounds N     fewer of them for the baseline program and the second and third column
+  --side-rounds N     fewer of them for the second and third column
   --warm-up 900       maximum seconds that all loads together wait for the JIT compilers
   --minutes N         ends the run in about this time: warm-ups get shorter, and then rounds are skipped
   --wait-for FILE     warms Kafka up until this file exists; only then Millrace is built, and --minutes and --warm-up begin
@@ -45,7 +43,6 @@ For the latency beside other workloads on a cloud disk, see: npm run bench:versu
   --profile DIR       writes CPU profiles of Millrace's nodes, which then run from their source files
   --save FILE         saves the results as JSON after each load; default .cache/versus.json
   --from FILE         measures nothing, and reports the results in this file
-  --picture FILE.svg  draws the first column; a second deployment goes to FILE-plain.svg, and the ramp to FILE-ramp.svg
   --json              prints the results as JSON, and all else to standard error`
 
 // That comparison has options of its own, and exits when it is done.
@@ -76,7 +73,6 @@ const { values, say, whole } = program(USAGE, {
   profile: null,
   save: join(ROOT, '.cache', 'versus.json'),
   from: null,
-  picture: null,
   json: false,
 })
 
@@ -87,8 +83,7 @@ function chosen<T>(
   nameOf: (one: T) => string,
 ): readonly T[] {
   const known = all.map(nameOf)
-  const names =
-    values[option]?.split(',').map((name) => (option === 'systems' && name === 'limit' ? 'baseline' : name)) ?? known
+  const names = values[option]?.split(',') ?? known
   const unknown = names.find((name) => !known.includes(name))
   if (unknown !== undefined) throw new Error(`--${option} ${unknown}: use some of ${known.join(', ')}`)
   return all.filter((one) => names.includes(nameOf(one)))
@@ -106,7 +101,7 @@ function resolveCommit(revision: string): string {
 }
 
 function buildPlans(nodes: number): readonly Plan[] {
-  const present = chosen('systems', ['Kafka', 'Millrace', 'limit'], (name) => (name === 'limit' ? 'baseline' : name))
+  const present = chosen('systems', ['Kafka', 'Millrace'], (name) => name)
   const plan = {
     nodes,
     systems: SYSTEMS.filter((name) => (name === 'before' ? values.before !== undefined : present.includes(name))),
@@ -209,20 +204,11 @@ async function measure(): Promise<readonly Result[]> {
   return results
 }
 
-function draw(results: readonly Result[], file: string): void {
-  const beside = (name: string): string => `${file.replace(/\.svg$/, '')}-${name}.svg`
-  const deployments = [...Map.groupBy(results, ({ deployment = 'plain' }) => deployment)]
-  for (const [at, [name, own]] of deployments.entries()) writeFileSync(at === 0 ? file : beside(name), picture(own))
-  const ramp = curve(results)
-  if (ramp !== null) writeFileSync(beside('ramp'), ramp)
-}
-
 /** Returns whether nothing has failed. */
 async function main(): Promise<boolean> {
   const results =
     values.from === undefined ? await measure() : (JSON.parse(readFileSync(values.from, 'utf8')) as Result[])
   say(tables(results))
-  if (values.picture !== undefined) draw(results, values.picture)
   await new Promise((written) => process.stdout.write(values.json ? `${JSON.stringify(results)}\n` : '', written))
   return results
     .flatMap((result) => [result, ...Object.values(result.loads)])

@@ -148,8 +148,7 @@ export class MeasuredCluster {
   }
 
   async closeIfFull(): Promise<void> {
-    if (this.system !== 'limit' && this.topics.some(({ producedBytes }) => producedBytes > MAX_TOPIC_BYTES))
-      await this.close()
+    if (this.topics.some(({ producedBytes }) => producedBytes > MAX_TOPIC_BYTES)) await this.close()
   }
 
   /** Disconnects the clients, deletes their topics, and waits until the files are gone. */
@@ -161,7 +160,7 @@ export class MeasuredCluster {
     try {
       await this.run('close', { topic }, CLEANUP_MS)
     } finally {
-      if (this.system !== 'limit') await this.run('delete', { topic })
+      await this.run('delete', { topic })
     }
     const endMs = Date.now() + CLEANUP_MS + load.partitions * PARTITION_MS
     while (this.hasFilesOf(topic) && Date.now() < endMs) await sleep(100)
@@ -224,7 +223,7 @@ export class MeasuredCluster {
     const { name, producer, consumer, step, partitions, writers, recordBytes, readers } = load
     const topic = `${name}-${++MeasuredCluster.topics}`
     this.topics.push({ name: topic, load, producedBytes: 0 })
-    if (this.system !== 'limit') await this.run('create', { topic, partitions })
+    await this.run('create', { topic, partitions })
     const settings = { ...prefixed('producer', producer), ...prefixed('consumer', consumer) }
     const { backlogRecords } = this.tools
     const fields = { topic, step, partitions, writers, recordBytes, readers, backlogRecords, ...settings }
@@ -273,7 +272,7 @@ export class MeasuredCluster {
 
   private hasFilesOf(topic: string): boolean {
     const has = (directory: string): boolean => readdirSync(directory).some((name) => name.startsWith(`${topic}-`))
-    return this.system !== 'limit' && this.processes.nodes.some(({ data }) => has(data))
+    return this.processes.nodes.some(({ data }) => has(data))
   }
 }
 

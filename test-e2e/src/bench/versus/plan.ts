@@ -1,5 +1,5 @@
 // Which system runs which load, and how long that takes.
-import { isByteBound, isPlainProduce, type Load } from './loads.ts'
+import { isByteBound, type Load } from './loads.ts'
 import { type Column, COLUMNS, type Deployment, type Flush, type SystemName } from './systems.ts'
 import { sum } from './usage.ts'
 
@@ -17,7 +17,7 @@ export interface Plan {
   readonly longRounds: number
   /** Whether each load gets a window that counts system calls and allocations. */
   readonly hasCounts: boolean
-  /** In how many of the rounds the baseline program and the entrants of the other columns run. */
+  /** In how many of the rounds the entrants of the other columns run. */
   readonly sideRounds: number
   /** How often a leader is killed in each system. */
   readonly failovers: number
@@ -36,8 +36,8 @@ export interface Variant {
 const SHORT_SECONDS = 2
 
 // Seconds on two slow cores.
-const START_SECONDS: Readonly<Record<SystemName, number>> = { Kafka: 20, before: 4, Millrace: 4, limit: 5 }
-const FAILOVER_SECONDS: Readonly<Record<SystemName, number>> = { Kafka: 40, before: 4, Millrace: 4, limit: 0 }
+const START_SECONDS: Readonly<Record<SystemName, number>> = { Kafka: 20, before: 4, Millrace: 4 }
+const FAILOVER_SECONDS: Readonly<Record<SystemName, number>> = { Kafka: 40, before: 4, Millrace: 4 }
 const BETWEEN_WINDOWS_SECONDS = 0.3
 const WRITEBACK_SECONDS = 2.5
 const RAMP_WINDOWS = 13
@@ -49,7 +49,7 @@ export const shortSeconds = ({ seconds }: Plan): number => Math.min(seconds, SHO
 
 export const windowSeconds = (load: Load, plan: Plan): number => (isByteBound(load) ? plan.longSeconds : plan.seconds)
 
-/** The version before and the baseline program appear only in the first of the chosen columns. */
+/** The version before appears only in the first of the chosen columns. */
 export function listVariants({ systems, columns }: Pick<Plan, 'systems' | 'columns'>): readonly Variant[] {
   return systems.flatMap((system) => {
     const own = system === 'Kafka' || system === 'Millrace' ? columns : columns.slice(0, 1)
@@ -65,21 +65,19 @@ export function isFirst({ system, flush }: Variant, { columns: [first = COLUMNS[
 
 /** Reading is the same with and without syncs, so it is measured once. */
 export function plays(variant: Variant, load: Load, plan: Plan): boolean {
-  if (variant.system === 'limit') return isPlainProduce(load)
   return load.step !== 'read-backlog' || isFirst(variant, plan)
 }
 
 export function roundsOf(variant: Variant, load: Load, plan: Plan): number {
   const rounds = load.isRamp ? 1 : isByteBound(load) ? plan.longRounds : plan.rounds
-  return isFirst(variant, plan) && variant.system !== 'limit' ? rounds : Math.min(rounds, plan.sideRounds)
+  return isFirst(variant, plan) ? rounds : Math.min(rounds, plan.sideRounds)
 }
 
-/** A plan for each deployment. The ramp runs in the first. Leaders are killed in the last, because that ends a warm JVM. The baseline program has no TLS. */
+/** A plan for each deployment. The ramp runs in the first. Leaders are killed in the last, because that ends a warm JVM. */
 export function splitByDeployment(plan: Omit<Plan, 'deployment'>, deployments: readonly Deployment[]): readonly Plan[] {
   return deployments.map((deployment, at) => ({
     ...plan,
     deployment,
-    systems: plan.systems.filter((system) => system !== 'limit' || deployment === 'plain'),
     loads: plan.loads.filter(({ isRamp }) => !isRamp || at === 0),
     failovers: at === deployments.length - 1 ? plan.failovers : 0,
   }))
@@ -91,7 +89,7 @@ export function clusterOf({ system, flush }: Variant): Variant {
 }
 
 export function failoversOf(variant: Variant, plan: Plan): number {
-  return plan.nodes < 3 || variant.system === 'limit' || !isFirst(variant, plan) ? 0 : plan.failovers
+  return plan.nodes < 3 || !isFirst(variant, plan) ? 0 : plan.failovers
 }
 
 /** The estimated time of a load with the least warm-up, which is one short window for each cluster. */

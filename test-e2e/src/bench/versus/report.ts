@@ -22,11 +22,10 @@ const FAILURE_CHARACTERS = 160
 
 type Row = readonly string[]
 
-/** Multiples of Kafka's figures, the figures themselves, the ramp, the counts, memory, start and failover, and the README's table. A table without rows is left out. */
+/** Multiples of Kafka's figures, the figures themselves, the ramp, the counts, memory, start and failover. A table without rows is left out. */
 export function tables(all: readonly Result[]): string {
   return byCluster(all)
     .flatMap(([size, results]) => [ratios, times, distance, ramp, counts, others].map((table) => table(size, results)))
-    .concat(headline(all))
     .filter((table) => table !== '')
     .join('\n\n')
 }
@@ -50,7 +49,7 @@ export function loadsOf(results: readonly Result[]): readonly Load[] {
 
 function ratios(size: string, results: readonly Result[]): string {
   const pairs = COLUMNS.flatMap((column) =>
-    (['before', 'Millrace', 'limit'] as const).flatMap((system) => {
+    (['before', 'Millrace'] as const).flatMap((system) => {
       const [own, kafka] = [findResult(results, system, column.Millrace), findResult(results, 'Kafka', column.Kafka)]
       return own === undefined || kafka === undefined ? [] : [{ system, own, kafka, title: column.title }]
     }),
@@ -145,37 +144,6 @@ function highestRateCell(result: Result): string {
   const [rate, failed] = [highestRate(result), result.loads['ramp']?.failure]
   if (failed !== undefined) return failure(failed)
   return rate === null ? '' : figure(rate)
-}
-
-/** The README's table: the production deployment with defaults. A fixed rate caps the throughput, so such loads are left out. */
-function headline(all: readonly Result[]): string {
-  const nodes = Math.max(...all.map((result) => result.nodes))
-  const production = all.filter((result) => result.deployment === 'production' && result.nodes === nodes)
-  const [own, kafka] = [findResult(production, 'Millrace', 'durable'), findResult(production, 'Kafka', 'page cache')]
-  if (own === undefined || kafka === undefined) return ''
-  const row = (title: string, cell: (result: Result) => string): Row => [title, cell(own), cell(kafka)]
-  const throughput = (load: Load): Row =>
-    row(`${capitalize(load.title)} (${load.unit}s/s)`, (result) => {
-      const found = computeFigures(result, load)
-      if (result.loads[load.name]?.failure !== undefined) return 'failed'
-      return found?.perSecond.toLocaleString('en-US', { maximumSignificantDigits: 3 }) ?? ''
-    })
-  return markdownTable(
-    [
-      `${nodes === 1 ? 'One node' : `${nodes} nodes, 1 ms apart,`} with TLS and SASL`,
-      'Millrace, with fsync',
-      `${versionedName(kafka)}, without fsync`,
-    ],
-    [
-      ...loadsOf([own])
-        .filter(({ rate }) => rate === 0)
-        .map(throughput),
-      ...('ramp' in own.loads ? [row(`Highest rate with p99 within ${LIMIT_MS} ms (records/s)`, highestRateCell)] : []),
-      row('Peak memory, all nodes (MB)', ({ peakMegabytes }) =>
-        peakMegabytes === undefined ? NONE : figure(peakMegabytes),
-      ),
-    ],
-  )
 }
 
 function versionedName(result: Result): string {

@@ -1,4 +1,4 @@
-// What a run saves as JSON, and the figures that tables and picture derive from it.
+// What a run saves as JSON, and the figures that the tables derive from it.
 import type { WindowResult } from './java-clients.ts'
 import type { Load } from './loads.ts'
 import type { Deployment, Flush, Setup, SystemName } from './systems.ts'
@@ -138,7 +138,7 @@ export function findResult(results: readonly Result[], system: SystemName, flush
 /** A system without an addition runs as it does by default. */
 export function nameOf({ system, flush }: Pick<Result, 'system' | 'flush'>): string {
   if (system === 'Kafka') return flush === 'durable' ? 'Kafka, synced' : system
-  const name = { before: 'Millrace before', Millrace: 'Millrace', limit: 'baseline' }[system]
+  const name = { before: 'Millrace before', Millrace: 'Millrace' }[system]
   return flush === 'durable' ? name : `${name}, not synced`
 }
 

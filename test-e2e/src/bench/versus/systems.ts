@@ -1,12 +1,12 @@
-// What is measured: Apache Kafka, Millrace, an earlier version of Millrace, and the baseline program.
+// What is measured: Apache Kafka, Millrace, and an earlier version of Millrace.
 import { join } from 'node:path'
 import { bundledMain } from '../../../../packages/cli/test/bundle.ts'
 import { apacheKafka, MAIN, MILLRACE, type NodeProgram } from '../../harness/cluster/node-program.ts'
 import { releasedMain } from '../../harness/cluster/released-program.ts'
 import { compilerTrace, probeSocket } from './usage.ts'
 
-/** `limit` is the baseline program. Saved results have these names. */
-export const SYSTEMS = ['Kafka', 'before', 'Millrace', 'limit'] as const
+/** Saved results have these names. */
+export const SYSTEMS = ['Kafka', 'before', 'Millrace'] as const
 export type SystemName = (typeof SYSTEMS)[number]
 
 /** Where a record has to be before it is acknowledged: in memory, or on the disk. */
@@ -53,10 +53,6 @@ const KAFKA_JVM = [
   '-XX:-UseDynamicNumberOfCompilerThreads',
 ]
 
-export function nodeProgram(system: 'Kafka' | 'Millrace'): NodeProgram {
-  return system === 'Kafka' ? apacheKafka() : MILLRACE
-}
-
 /** The nodes of a system, with a probe in each. */
 export async function probedProgram(system: SystemName, sources: Sources): Promise<NodeProgram> {
   if (system === 'Kafka') {
@@ -66,10 +62,7 @@ export async function probedProgram(system: SystemName, sources: Sources): Promi
       command: (file) => ['java', ...KAFKA_JVM, logging(file), '-cp', sources.classes, 'ProbedKafka', file],
     }
   }
-  const args =
-    system === 'limit'
-      ? [join(import.meta.dirname, 'baseline-program.ts')]
-      : [await mainOf(system, sources), 'server', '--config']
+  const args = [await mainOf(system, sources), 'server', '--config']
   return { ...MILLRACE, command: (file) => [process.execPath, ...probeOptions(file), ...args, file] }
 }
 

@@ -1,12 +1,11 @@
 // `sdk.ts --live`: measures whether consumers keep up with records that arrive one by one from distant brokers.
-import { writeFileSync } from 'node:fs'
 import { type Client, createClient } from '../../src/index.ts'
 import { installAll } from '../compare.ts'
 import type { ComparedClient } from '../comparison-table.ts'
 import { ROUND_TRIP_MS, startDistantCluster } from './cluster.ts'
 import { Measurement } from './measurement.ts'
 import { type ClientName, HANDLERS, type LiveJob, type Mode, PARTITIONS, PROGRAMS } from './programs.ts'
-import { formatSample, judge, liveMarkdown, livePicture, type LiveRow, type LiveSample } from './results.ts'
+import { formatSample, judge, liveMarkdown, type LiveRow, type LiveSample } from './results.ts'
 
 /** The options as they are on the command line, where commas separate the items of a list. */
 export interface LiveOptions {
@@ -15,7 +14,6 @@ export interface LiveOptions {
   readonly rates?: string
   readonly seconds?: string
   readonly json: boolean
-  readonly picture?: string
 }
 
 interface Schedule {
@@ -43,7 +41,6 @@ export async function runLiveProfile(options: LiveOptions): Promise<boolean> {
   const results = { node: process.version, versions, roundTripMs: ROUND_TRIP_MS, ...schedule, rows }
   const verdict = judge(results)
   process.stdout.write(options.json ? `${JSON.stringify({ ...results, verdict })}\n` : liveMarkdown(results))
-  if (options.picture !== undefined) writeFileSync(options.picture, livePicture(results))
   return verdict.passed !== false
 }
 

@@ -1,4 +1,3 @@
-import { barPanels } from '../comparison-picture.ts'
 import { type ClientName, HANDLERS, type Mode } from './programs.ts'
 
 export interface LiveSample {
@@ -90,25 +89,4 @@ export function liveMarkdown(results: LiveResults): string {
     judge(results).text,
   ]
   return `${paragraphs.join('\n\n')}\n`
-}
-
-/** Draws the p99 and the CPU time at the highest rate, with a row of panels for each handler. */
-export function livePicture({ rows, rates }: LiveResults): string {
-  const rate = Math.max(...rates)
-  const metrics = [
-    ['p99Ms', 'p99, ms'],
-    ['cpuMsPerSecond', 'CPU time, ms/s'],
-  ] as const
-  const panels = [...Map.groupBy(rows, ({ mode }) => HANDLERS[mode])].flatMap(([handler, group]) =>
-    metrics.map(([metric, unit]) => ({
-      title: `By ${handler}, ${whole(rate)} records/s: ${unit}`,
-      bars: group.map((row) => {
-        const sample = sampleAt(row, rate)
-        const value = keepsUp(sample) ? (sample?.[metric] ?? null) : null
-        const label = sample === undefined || keepsUp(sample) ? whole(value) : 'falls behind'
-        return { name: nameOf(row), value, label, isOwn: isOwn(row) }
-      }),
-    })),
-  )
-  return barPanels('Latency and CPU time of consumers under live traffic; less is better', panels, 225)
 }
