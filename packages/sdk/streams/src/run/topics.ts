@@ -8,7 +8,7 @@ import {
   type NewTopic,
   type TopicMetadata,
 } from '@millrace/client'
-import { ANY_TIME, describe, LARGE } from '../graph/describe.ts'
+import { ANY_TIME, describe, type Description, LARGE } from '../graph/describe.ts'
 import type { RunSettings } from './options.ts'
 import { processedTopic } from './resume/processed-offsets.ts'
 import { changelogTopic, joinedTopics, type SubTopology, type Topology, writersOf, taskId } from '../graph/topology.ts'
@@ -65,11 +65,12 @@ export async function checkTopics(
   return { existing, counts }
 }
 
-/** Creates the missing internal, output and dead letter topics. Rejects as `checkTopics` does. */
+/** Creates the missing internal, output and dead letter topics. Rejects as `checkTopics` does, and if a repartition topic of the `stored` version was deleted. */
 export async function prepareTopics(
   client: Client,
   topology: Topology,
   { deadLetterTopic }: Pick<RunSettings, 'deadLetterTopic'>,
+  stored: Description | undefined,
 ): Promise<Map<string, number>> {
   const deadLetters = deadLetterTopic === null ? [] : [{ name: deadLetterTopic, configs: { ...ANY_TIME, ...LARGE } }]
   const outputs = [...resultTopics(topology), ...deadLetters]
@@ -79,8 +80,28 @@ export async function prepareTopics(
   const missing = [...internalTopics(topology, counts), ...outputs].filter(
     ({ name }, at, all) => !existing.has(name) && all.findIndex((one) => one.name === name) === at,
   )
+  if (stored !== undefined) await checkNotDeleted(client, stored, missing)
   await createTopics(client, missing)
   return counts
+}
+
+/**
+ * A deleted repartition topic may have held records that no task has processed. Its committed offsets were deleted
+ * with it, so tasks cannot detect the loss later, as they do for a changelog.
+ */
+async function checkNotDeleted({ admin }: Client, stored: Description, missing: readonly NewTopic[]): Promise<void> {
+  const { application, internalTopics } = stored
+  const deleted = missing.find(({ name }) =>
+    internalTopics.some((topic) => topic.kind === 'repartition' && topic.name === name),
+  )
+  if (deleted === undefined) return
+  // An application that starts over writes these records again.
+  if ((await admin.groups.offsets(application)).every(({ offset }) => offset === 0)) return
+  throw new MillraceError(
+    'CONFIG_INVALID',
+    `The repartition topic ${deleted.name} was deleted, and may have held records that ${application} has not processed.`,
+    { fix: `Undelete it. To continue without its records, create it with ${deleted.partitions} partitions.` },
+  )
 }
 
 /**

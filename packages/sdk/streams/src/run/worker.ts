@@ -12,7 +12,7 @@ import { type RunOptions, runSettings } from './options.ts'
 import { Queries } from './state/queries.ts'
 import { Rollout } from './versions/rollout.ts'
 import { Standby, Standbys } from './state/standby.ts'
-import { checkNames, checkTopology, storeAgain, type Versions } from './versions/stored-topology.ts'
+import { checkNames, checkTopology, storeAgain, storedVersion, type Versions } from './versions/stored-topology.ts'
 import type { TaskDeps } from './tasks/task-loop.ts'
 import { TaskRunner, type TaskStatus } from './tasks/task-runner.ts'
 import { resolveStateDir } from './state/task-state.ts'
@@ -36,8 +36,10 @@ export async function startWorker(
   try {
     await checkNames(client, given, settings.log)
     let counts = new Map<string, number>()
-    const prepare = async (): Promise<void> => void (counts = await prepareTopics(client, given, settings))
-    const versions = await checkTopology(client, given, { ...settings, prepare })
+    const versions = await checkTopology(client, given, {
+      ...settings,
+      prepare: async (stored) => void (counts = await prepareTopics(client, given, settings, stored)),
+    })
     await completeConfigs(client, given, settings.log)
     await checkTableAccess(client, given, settings.log)
     const directory = resolveStateDir(settings, given.name)
@@ -257,9 +259,11 @@ export class Worker implements AsyncDisposable {
       settings.log.warn({}, 'the cluster was restored from a backup, so all tasks resume from the restore point')
       void this.restartTasks({ commit: false })
       this.standbys.assign(new Set())
-      await storeAgain(client, this.deps).catch(failed)
     }
-    const next = await prepareTopics(client, topology, settings).catch(failed)
+    // A version is stored only after its topics exist, so a missing topic of the stored version has been deleted.
+    const stored = await storedVersion(client, topology.name).catch(failed)
+    const next = await prepareTopics(client, topology, settings, stored?.description).catch(failed)
+    if (change === 'restored') await storeAgain(client, this.deps).catch(failed)
     if (this.closing !== null) return
     for (const [topic, count] of next) counts.set(topic, count)
     // A task that exists for a larger input may get a new partition, and tasks downstream of a repartition topic need markers from all that write to it.

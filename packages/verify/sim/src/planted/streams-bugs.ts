@@ -78,6 +78,11 @@ export const STREAMS_BUGS: readonly PlantedBug[] = [
     'checkSameTopics(client, topicIds, sent)',
     'void sent',
   ]),
+  shownBy('undelete-repartition', 'a worker re-creates a deleted repartition topic', [
+    `${RUN}/topics.ts`,
+    'await checkNotDeleted(client, stored, missing)',
+    'void missing',
+  ]),
   shownBy('undelete-global', 'a global table keeps its offsets in an undeleted topic', [
     GLOBAL,
     'undeleteCount(described)',

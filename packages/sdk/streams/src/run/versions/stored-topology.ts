@@ -45,7 +45,7 @@ export interface StartOptions {
   readonly dropState: readonly string[]
   readonly log: Logger
   /** Called when the version may start. If it rejects, the version is not stored. */
-  readonly prepare?: () => Promise<void>
+  readonly prepare?: (stored: Description | undefined) => Promise<void>
 }
 
 /** A topology, paired with the stored one. */
@@ -73,12 +73,12 @@ export async function checkTopology(client: Client, given: Topology, options: St
         'a newer version of the application is running, and keeps its tasks',
       )
     else await addKeyFormats(client, stored, description)
-    await prepare?.()
+    await prepare?.(stored.description)
     return { topology, version: own, history: historyUntil(own, stored.history) }
   }
   const refusals = await startupIncompatibilities(client, comparison, dropState)
   if (refusals.length > 0) throw incompatibleError(`This version of ${given.name} would lose state`, refusals)
-  await prepare?.()
+  await prepare?.(stored?.description)
   const next = await buildSuccessor(client, comparison)
   await store(client, next)
   const changes = stored === null ? '' : differenceAsText(compareTopologies(stored.description, description))

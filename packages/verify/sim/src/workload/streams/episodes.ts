@@ -62,7 +62,9 @@ export class Episodes {
         return this.losses.undeleteGlobal(machine)
       case 'undelete-after-creation':
       case 'undelete-after-restart':
-        return this.losses.replaceChangelog({ restarts: episode === 'undelete-after-restart' })
+        return this.losses.replaceInternalTopic('changelog', { restarts: episode === 'undelete-after-restart' })
+      case 'undelete-repartition':
+        return this.losses.replaceInternalTopic('repartition', { restarts: true })
       case 'full-disk':
         return this.losses.fillDisk(machine)
       case 'return-after-weeks':

@@ -28,16 +28,19 @@ export class Losses {
   }
 
   /**
-   * A deleted changelog is created anew, by an operator or by workers that start. They may refuse to run, but they must
+   * An operator re-creates a deleted changelog, or workers start while an internal topic is deleted. The workers may refuse to run, but they must
    * commit nothing that is missing when the old topic has replaced the new one.
    */
-  async replaceChangelog({ restarts }: { readonly restarts: boolean }): Promise<void> {
+  async replaceInternalTopic(
+    kind: 'changelog' | 'repartition',
+    { restarts }: { readonly restarts: boolean },
+  ): Promise<void> {
     const { client, draw, program, machines, judge, process, plan } = this.deps
-    const { name } = draw.pick(program.internalTopics.filter(({ kind }) => kind === 'changelog'))
+    const { name } = draw.pick(program.internalTopics.filter((topic) => topic.kind === kind))
     await judge.settle()
     const { partitions } = await client.metadata(name)
     await this.delete(name)
-    await this.tolerate(/A changelog of .* was deleted/, async () => {
+    await this.tolerate(/(A changelog of|The repartition topic) .* was deleted/, async () => {
       if (restarts) {
         for (const machine of machines) machine.kill()
         for (const machine of machines) machine.start()
@@ -45,7 +48,7 @@ export class Losses {
       } else await client.admin.createTopic({ name, partitions: partitions.length })
       await this.write(8)
       for (const machine of machines) machine.kill()
-      await client.admin.deleteTopic(name)
+      if ((await client.admin.listTopics()).some((topic) => topic.name === name)) await client.admin.deleteTopic(name)
       await client.admin.undeleteTopic(name)
     })
   }

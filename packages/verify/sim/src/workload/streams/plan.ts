@@ -13,6 +13,7 @@ const LOSSES: Partial<Record<Theme, Partial<StreamsPlan>>> = {
   'foreign keys': { episodes: ['undelete', 'return-after-weeks'] },
   standbys: { episodes: ['full-disk', 'undelete-after-creation'] },
   'global tables': { episodes: ['undelete-global', 'full-disk'] },
+  'added partitions': { episodes: ['undelete-repartition'] },
 }
 
 export type WorkerFault = (typeof WORKER_FAULTS)[number]
@@ -28,6 +29,7 @@ export type Episode =
   | 'restore'
   | 'undelete'
   | 'undelete-global'
+  | 'undelete-repartition'
   | 'undelete-after-creation'
   | 'undelete-after-restart'
   | 'full-disk'
