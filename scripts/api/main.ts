@@ -2,13 +2,14 @@
 // repository, so rewriting the reports cannot hide a break.
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { LAST_RELEASE, releases } from '../../test-e2e/src/harness/cluster/released-program.ts'
-import { entryOf, publicEntry, ROOT, workspaceName, workspacePackages } from '../workspace.ts'
-import { COMPILER, findBreaks } from './compatibility.ts'
+import { ROOT } from '../workspace.ts'
+import { findBreaks } from './compatibility.ts'
 import { findUndocumented } from './doc-comments.ts'
-import { createReports, type Report } from './report.ts'
+import { readReports } from './read-reports.ts'
+import type { Report } from './report.ts'
 
 const USAGE = `npm run api [-- OPTIONS]
 
@@ -18,25 +19,6 @@ public functions and options have doc comments.
   --write   Updates the reports.
   --json    Prints the problems as JSON.
 `
-/** The packages whose types others use. Their reports come first, so that the others import from them. */
-const FOUNDATIONS = ['client', 'registry', 'connect', 'streams']
-
-/** Compiles the declarations of a checkout into `output`, and returns the report of each published package. */
-function readReports(root: string, output: string): ReadonlyMap<string, Report> {
-  const args = [COMPILER, '-p', join(root, 'tsconfig.build.json'), '--outDir', output, '--checkers', '1']
-  execFileSync(process.execPath, args, { stdio: ['ignore', 2, 2], env: { GOGC: '300', ...process.env } })
-  const packages = workspacePackages(root)
-  const source = (entry: string): string => `${packages.get(dirname(entry))?.directory}/src/${basename(entry)}.ts`
-  const published = [...packages].filter(([, { manifest }]) => manifest.private !== true).map(([name]) => name)
-  const entries = new Map(
-    [...FOUNDATIONS, ...published.sort()].map((name) => [name, source(publicEntry(`${name}/index`))]),
-  )
-  entries.set('millrace', source('cli/index'))
-  const read = (path: string): string => readFileSync(join(output, path.replace(/ts$/, 'd.ts')), 'utf8')
-  const locate = (specifier: string): string | null =>
-    workspaceName(specifier) === null ? null : source(entryOf(specifier))
-  return createReports({ read, locate }, entries)
-}
 
 function compareWithRelease(current: ReadonlyMap<string, Report>, work: string): string[] {
   if (!releases.includes(LAST_RELEASE)) {

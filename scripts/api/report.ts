@@ -133,9 +133,10 @@ export class Report {
     return name
   }
 
-  private print({ declaration, surface }: Item, node: Node, name: string): string {
+  /** Prints a statement or a member of an item, without comments and hidden members. */
+  print({ declaration, surface }: Item, node: Node, name = declaration.name): string {
     const { text, comments } = declaration.module
-    const nameStart = declaredName(node)?.start as number
+    const nameStart = declaredName(node)?.start ?? -1
     const edits = [
       { start: nameStart, end: nameStart + declaration.name.length, text: name },
       ...surface.references.map(({ start, end, target }) => ({ start, end, text: this.nameOf(target) })),
