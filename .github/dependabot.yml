@@ -1,7 +1,7 @@
 version: 2
 updates:
   - package-ecosystem: npm
-    directory: /
+    directories: [/, /docs/.vitepress]
     schedule:
       interval: weekly
     # A compromised version is usually withdrawn within days. Security updates do not wait.

@@ -1,7 +1,7 @@
 // The documentation check: every file that a page names, and every link between pages, must exist. A code block that names a file after its
 // language, as in ```ts packages/sdk/client/src/index.ts, must be that file; `--write` copies it there. ```ts part of FILE must be lines of it.
 // The references of commands, settings and ACLs, and the .proto files, must be what the code generates; `--write` updates them, too.
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, sep } from 'node:path'
 import { aclTable } from './references/acls.ts'
 import { benchmarkCharts, withResults } from './references/benchmarks.ts'
@@ -10,6 +10,7 @@ import { commandReference } from './references/commands.ts'
 import { withGenerated } from './references/markdown.ts'
 import { protoFiles } from './references/proto.ts'
 import { settingsReference } from './references/settings.ts'
+import { anchorOf } from './site/anchors.ts'
 import { ROOT, workspacePackages } from './workspace.ts'
 
 /** Each function gets the current text of its page. */
@@ -21,10 +22,7 @@ const GENERATED: Readonly<Record<string, (text: string) => string>> = {
 }
 
 const pages = [
-  ...readdirSync(ROOT).filter((name) => name.endsWith('.md')),
-  ...readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.md'))
-    .map((name) => join('docs', name)),
+  ...globSync(['*.md', 'docs/**/*.md'], { cwd: ROOT }),
   ...[...workspacePackages(ROOT).values()].flatMap(({ directory }) => [
     join(directory, 'README.md'),
     join(directory, 'src', 'README.md'),
@@ -60,15 +58,7 @@ function checkParts(page: string, text: string): void {
 /** The names of the sections of a page in links, as GitHub makes them from the headings. */
 function readAnchors(path: string): ReadonlySet<string> {
   const text = readFileSync(path, 'utf8').replace(/^```.*?^```/gms, '')
-  const headings = Array.from(text.matchAll(/^#+ (.*)$/gm), ([, heading = '']) => heading)
-  return new Set(
-    headings.map((one) =>
-      one
-        .toLowerCase()
-        .replace(/[^\p{L}\p{N} _-]/gu, '')
-        .replaceAll(' ', '-'),
-    ),
-  )
+  return new Set(Array.from(text.matchAll(/^#+ (.*)$/gm), ([, heading = '']) => anchorOf(heading)))
 }
 
 for (const page of pages) {
