@@ -1,4 +1,5 @@
-// A test's suite follows from its file name or folder; CONTRIBUTING.md says which level runs which suite. `vitest run FILE` finds a file of any suite.
+// A test's suite follows from its file name or folder, as docs/internals/development.md describes.
+// `vitest run FILE` finds a file of any suite.
 import { availableParallelism } from 'node:os'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 import { FEWER_FULL_COLLECTIONS, LARGE_YOUNG_GENERATION } from './packages/verify/sim/src/run/seeds/heap-flags.ts'

@@ -8,12 +8,12 @@ const UNAVAILABLE = 3
 
 const PARTS: Readonly<Record<string, string>> = {
   programs: 'kcat, Chromium, iptables, iproute2 and e2fsprogs, with apt',
-  monitoring: 'Helm and Prometheus, which check the files in deploy/',
-  kafka: 'the jars of Apache Kafka, with Maven',
-  wine: 'Wine, with apt, and Node for Windows',
+  monitoring: 'Helm and Prometheus, which check the files in deploy/; needs apt and micromamba',
+  kafka: 'the jars of Apache Kafka, with Maven and JDK 17',
+  wine: 'Wine, with apt, and Node for Windows; needs Linux on x64',
   'npm-registry': 'Verdaccio and Yarn, with npm',
-  docker: 'a Docker engine with Compose, and the base image',
-  servers: 'PostgreSQL, MySQL, MariaDB, S3 and OpenSearch',
+  docker: 'a Docker engine with Compose, and the base image; needs a running engine, or Debian',
+  servers: 'PostgreSQL, MySQL, MariaDB, S3 and OpenSearch; needs Docker, or Debian with Go, a JDK and Maven',
 }
 
 const USAGE = `npm run setup -- [PART...]     installs what some tests need; without a PART all of it

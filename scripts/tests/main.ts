@@ -31,7 +31,14 @@ npm run lint                 types of the tests, and the lint rules that need ty
   --coverage             prints the line coverage of each package, and writes coverage/coverage-final.json
   --times FILE           appends the seconds and the path of each test file
   --without-simulation   skips the simulated clusters
-  --json                 prints the results as JSON, and all else to standard error`
+  --json                 prints the results as JSON, and all else to standard error
+
+Coverage counts only the code that runs in the test processes, not in the nodes and workers that they spawn.
+
+  MILLRACE_SEED=N           selects other random cases than the fixed ones
+  MILLRACE_DEPTH=N          multiplies the number of random cases; above 1, crash tests try every step
+  MILLRACE_TEST_SECURED=1   makes test clusters require TLS, SASL and ACLs
+  MILLRACE_REWRITE=1        rewrites the scenario transcripts; review the diff before you commit it`
 
 const { values, positionals } = parseOptions(USAGE, {
   suite: { type: 'string' },
