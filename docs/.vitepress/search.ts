@@ -19,8 +19,10 @@ export function addRowAnchors(markdown: MarkdownRenderer): void {
 export const search: DefaultTheme.LocalSearchOptions = {
   // VitePress indexes sections, so each row with an anchor is appended as a section of its own.
   _render(source, env, markdown) {
+    // Pages that show a source file are not indexed.
     if (/\.\w+\.md$/.test(env.relativePath)) return ''
-    const html = markdown.render(source, env)
+    // Code blocks lose their language here, because highlighting is slow and the index does not need it.
+    const html = markdown.render(source.replaceAll(/^```\w+/gm, '```'), env)
     const rows = Array.from(
       html.matchAll(/<tr id="row-(.+?)">(.*?)<\/tr>/gs),
       ([, name, cells]) => `<h2>${name}<a href="#row-${name}"></a></h2>${cells}\n`,
@@ -34,22 +36,23 @@ export const search: DefaultTheme.LocalSearchOptions = {
         (text.replaceAll(/&#?\w+;/g, ' ').match(/\w+(?:\.\w+)*/g) ?? []).flatMap((name) => [
           ...new Set([name, ...name.split(/[._]|(?<=[a-z])(?=[A-Z])/)]),
         ]),
-      // Questions match better without their filler words, and without the endings of plurals and verbs.
+      // Questions match better without their filler words, and when "producers" and "produce" have the same stem.
       processTerm(term) {
         const filler = /^(?:an?|and|are|be|can|do|does|for|how|i|if|in|is|it|my|of|on|or|should|the|to|what|when|why)$/i
         if (filler.test(term)) return null
-        return term.toLowerCase().replace(/(?<=^[a-z]{3,})(?:ie[sd]|y|ings?|ions?|e[sd]?|(?<!s)s)$/, '')
+        return term.toLowerCase().replace(/(?<=^[a-z]{3,})(?:er)?(?:ie[sd]|y|ings?|ions?|e[sd]?|(?<!s)s)?$/, '')
       },
     },
     searchOptions: {
       prefix: (_term, index, terms) => index === terms.length - 1,
       fuzzy: (term) => term.length > 5 && 1,
+      weights: { prefix: 0.15, fuzzy: 0.15 },
       boost: { title: 3, titles: 1.5, text: 2 },
       boostTerm: (term) => (/[._]/.test(term) ? 5 : 1),
       // Guides rank above the reference, and the reference ranks above everything else.
-      boostDocument(id: string, term, fields) {
+      boostDocument(id: string) {
         if (/^\/(?:api|internals|repository|reference\/benchmarks|#)/.test(id)) return 0.35
-        if (id.includes('#row-')) return String(fields?.['title']).toLowerCase() === term ? 2 : 0.4
+        if (id.includes('#row-')) return 0.5
         return id.startsWith('/reference/') ? 0.7 : 1
       },
     },

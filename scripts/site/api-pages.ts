@@ -52,14 +52,14 @@ function section(report: Report, item: Item, links: Links): string[] {
   const methods = members.filter(({ node }) => 'kind' in node)
   return [
     `## ${item.name}`,
-    ...new Set(statements.map((node) => prose(module, node))),
-    report.exports.has(item.name) ? '' : 'The package does not export this name.',
     code(
       report
         .statements(item)
         .join('\n')
         .replaceAll(/^declare /gm, ''),
     ),
+    ...new Set(statements.map((node) => prose(module, node))),
+    report.exports.has(item.name) ? '' : 'The package does not export this name.',
     list(
       'See also',
       item.surface.references.map(({ target }) => links.get(target)),

@@ -16,7 +16,7 @@ npm run docs -- build   builds the site in docs/.vitepress/dist, and checks its 
 
   --port N   the port of the server (default: 5173, or the next free port)
 
-The first run installs VitePress in docs/.vitepress. Restart the server to update the sidebar and the API reference.`
+The first run installs VitePress in docs/.vitepress. Restart the server to update the sidebar, search and API pages.`
 
 /** The functions of VitePress that are used here. Its own types are missing until it is installed. */
 interface VitePress {
