@@ -4,7 +4,7 @@ export { balancerAuditEntries, balancerSettings, balancerState, isCopyingTo, mov
 export type { BalancerStatus } from './balancer/stored.ts'
 export { PEER_LISTENER, findPeerEndpoint } from './brokers/brokers.ts'
 export type * from './image/image.ts'
-export { partitionKey, UNASSIGNED } from './image/image.ts'
+export { partitionIdKey, UNASSIGNED } from './image/image.ts'
 export { leaderlessPartitions, LeaderlessReport } from './partitions/leaderless.ts'
 export { loginSecret } from './security/login-secret.ts'
 export { deadLetterTopicProblem } from './topics/dead-letter-topics.ts'

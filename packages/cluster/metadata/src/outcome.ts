@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import { partitionKey } from './image/image.ts'
+import { partitionIdKey } from './image/image.ts'
 import type { Outcome, ReplicaName } from './requests.ts'
 
 /** The outcome of a successful request. */
@@ -36,5 +36,5 @@ export function duplicates(names: readonly string[]): ReadonlySet<string> {
 /** Whether a request names this partition for the first time. Adds it to `seen`. */
 export function isFirstMention(seen: Set<string>, partition: ReplicaName): boolean {
   const before = seen.size
-  return seen.add(partitionKey(partition)).size > before
+  return seen.add(partitionIdKey(partition)).size > before
 }

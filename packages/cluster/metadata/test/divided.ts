@@ -4,7 +4,7 @@ import { expect } from 'vitest'
 import { createControllerMachine, createImage, encodeBatch, minInsyncReplicas, neededInSync } from '../src/index.ts'
 import type { ControllerMachine, FollowedImage, MetadataRecord, PartitionImage } from '../src/index.ts'
 import type { RequestKind, RequestOf } from '../src/index.ts'
-import { partitionKey, UNASSIGNED } from '../src/image/image.ts'
+import { partitionIdKey, UNASSIGNED } from '../src/image/image.ts'
 import { SPLIT_DECISIONS } from '../src/records/levels.ts'
 import { allowsUncleanElection } from '../src/configs/settings.ts'
 import { SeededRandom } from '../../runtime/src/random.ts'
@@ -125,7 +125,7 @@ function unsettled(image: FollowedImage, properties: Properties): readonly strin
   const mayLose = ({ topic }: PartitionImage): boolean =>
     allowsUncleanElection(image.configs({ kind: 'topic', name: topic }), clusterWide, properties)
   expect(changed.filter((one) => !mayLose(one))).toEqual([])
-  return changed.map(partitionKey)
+  return changed.map(partitionIdKey)
 }
 
 function checkTakeover(
@@ -143,7 +143,7 @@ function checkTakeover(
   // brokers that left with it may have dropped out of the ELR, as if they had left before.
   const expected = partitionsOf(due)
   const essence = (partition: PartitionImage, at: number): unknown => {
-    if (exempt.has(partitionKey(partition))) return null
+    if (exempt.has(partitionIdKey(partition))) return null
     // A reassignment does not complete with an unclean election, but with any decision after it.
     const { removingReplicas = [], leaderRecovery: dueRecovery } = expected[at] ?? {}
     if (removingReplicas.length > 0 && dueRecovery === 'recovering') return null

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { partitionName } from '@millrace/base'
 import {
   BatchError,
   type BrokerDescription,
@@ -140,10 +141,6 @@ export function succeededItems<T>(error: unknown): T[] {
 export function isCordoned(logDirs: readonly LogDir[], broker: number): boolean {
   const own = logDirs.filter((one) => one.broker === broker)
   return own.some(({ cordoned }) => cordoned) && own.every(({ cordoned, error }) => cordoned || error !== null)
-}
-
-export function partitionName({ topic, partition }: { readonly topic: string; readonly partition: number }): string {
-  return `${topic}-${partition}`
 }
 
 /** The size of each partition: that of its largest replica, because others may still be copying. */

@@ -1,7 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { pluralize, ErrorCode, MillraceError, sizeText } from '@millrace/base'
+import { partitionName, pluralize, ErrorCode, MillraceError, sizeText } from '@millrace/base'
 import type { Client, LogDir, LogDirMove, TopicPartition } from '@millrace/client'
-import { partitionName } from './cluster-view.ts'
 
 const CORDON = 'cordoned.log.dirs'
 const POLL_INTERVAL_MS = 250

@@ -1,12 +1,5 @@
-import { pluralize, MillraceError } from '@millrace/base'
-import {
-  type AdminClient,
-  type ClusterView,
-  METADATA_DELAY_MS,
-  partitionName,
-  pause,
-  viewCluster,
-} from './cluster-view.ts'
+import { partitionName, pluralize, MillraceError } from '@millrace/base'
+import { type AdminClient, type ClusterView, METADATA_DELAY_MS, pause, viewCluster } from './cluster-view.ts'
 import { cordon, cordonStates } from './cordon.ts'
 import { planDrainOrThrow, rejectHidden } from './drain.ts'
 import type { Mover } from './mover.ts'

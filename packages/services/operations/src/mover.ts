@@ -1,11 +1,10 @@
-import { pluralize, ErrorCode, listText, MillraceError } from '@millrace/base'
+import { partitionName, pluralize, ErrorCode, listText, MillraceError } from '@millrace/base'
 import { KafkaError, type Reassignment, type TopicPartition } from '@millrace/client'
 import {
   type AdminClient,
   describeLogDirs,
   describePartitions,
   LONG_TIMEOUT,
-  partitionName,
   runningBrokers,
   succeededItems,
 } from './cluster-view.ts'

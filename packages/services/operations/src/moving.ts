@@ -1,13 +1,6 @@
-import { exponentialBackoff } from '@millrace/base'
+import { exponentialBackoff, partitionName } from '@millrace/base'
 import type { Reassignment, TopicPartition } from '@millrace/client'
-import {
-  type AdminClient,
-  describePartitions,
-  LONG_TIMEOUT,
-  partitionName,
-  pause,
-  plannedMove,
-} from './cluster-view.ts'
+import { type AdminClient, describePartitions, LONG_TIMEOUT, pause, plannedMove } from './cluster-view.ts'
 
 const FIRST_POLL_MS = 50
 const SLOWEST_POLL_MS = 500

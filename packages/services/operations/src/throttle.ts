@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, partitionName } from '@millrace/base'
 import {
   type Admin,
   BatchError,
@@ -7,7 +7,7 @@ import {
   findAuthorizationError,
   KafkaError,
 } from '@millrace/client'
-import { LONG_TIMEOUT, partitionName, runningBrokers } from './cluster-view.ts'
+import { LONG_TIMEOUT, runningBrokers } from './cluster-view.ts'
 import { type BrokerRates, updateRates } from './throttle-rates.ts'
 
 const LEADERS = 'leader.replication.throttled.replicas'

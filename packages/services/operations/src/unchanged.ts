@@ -1,9 +1,9 @@
+import { partitionName } from '@millrace/base'
 import {
   type AdminClient,
   describePartitions,
   LONG_TIMEOUT,
   METADATA_DELAY_MS,
-  partitionName,
   pause,
   plannedMove,
   runningBrokers,

@@ -1,4 +1,4 @@
-import { partitionName } from './operation.ts'
+import { logName } from './operation.ts'
 import type { Findings } from './findings.ts'
 import type { HistoryIndex, PartitionHistory } from './history-index.ts'
 
@@ -12,7 +12,7 @@ export function checkEnd(index: HistoryIndex, partition: PartitionHistory, findi
     if (value !== undefined)
       findings.add(
         'unseen',
-        `${value.value} was acknowledged at offset ${value.offset} of ${partitionName(partition)}, but it is not in the log`,
+        `${value.value} was acknowledged at offset ${value.offset} of ${logName(partition)}, but it is not in the log`,
         send,
       )
   }
@@ -20,7 +20,7 @@ export function checkEnd(index: HistoryIndex, partition: PartitionHistory, findi
     if (lost(offset) && isVisible(index, value))
       findings.add(
         'vanished',
-        `${value} was read at offset ${offset} of ${partitionName(partition)}, but it is not in the log at the end`,
+        `${value} was read at offset ${offset} of ${logName(partition)}, but it is not in the log at the end`,
         operation,
       )
 }
@@ -39,7 +39,7 @@ export function checkLogStart(partition: PartitionHistory, findings: Findings): 
     if (start > partition.deletable)
       findings.add(
         'log-start',
-        `the log of ${partitionName(partition)} starts at ${start}, but only records below ${partition.deletable} may be deleted`,
+        `the log of ${logName(partition)} starts at ${start}, but only records below ${partition.deletable} may be deleted`,
         operation,
       )
   }

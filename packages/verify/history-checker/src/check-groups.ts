@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import { partitionName, type Operation } from './operation.ts'
+import { logName, type Operation } from './operation.ts'
 import type { Findings } from './findings.ts'
 import type { HistoryIndex } from './history-index.ts'
 
@@ -32,10 +32,10 @@ export function checkGroups(index: HistoryIndex, history: readonly Operation[], 
       findings.add('session-ended', `a member of group ${group} was removed within its session timeout`, operation)
       continue
     }
-    const name = `${partitionName(operation)} of group ${group}`
+    const name = `${logName(operation)} of group ${group}`
     let known = partitions.get(name)
     if (known === undefined) {
-      known = { name, claims: [], commits: [], committed: [], resets: resets.get(partitionName(operation)) ?? [] }
+      known = { name, claims: [], commits: [], committed: [], resets: resets.get(logName(operation)) ?? [] }
       partitions.set(name, known)
     }
     if (kind === 'claim') {
@@ -59,7 +59,7 @@ function findResets(history: readonly Operation[]): ReadonlyMap<string, readonly
     const { kind, client, error, asked, answer: to = -1, endedUs: atUs } = operation
     const isRejected = kind === 'poll' && error === ErrorCode.OFFSET_OUT_OF_RANGE
     if (!isRejected && (asked !== 'earliest' || to < 0)) continue
-    const name = partitionName(operation)
+    const name = logName(operation)
     const key = `${client} ${name}`
     const from = rejectedOffsets.get(key)
     if (isRejected) rejectedOffsets.set(key, offsetOf(operation))
@@ -144,7 +144,7 @@ function checkEnds(index: HistoryIndex, { name, commits, committed }: GroupParti
     if (offset > end || (sender !== undefined && sender.invokedUs > operation.endedUs))
       findings.add(
         'commit-beyond-watermark',
-        `the committed offset of ${name} is ${offset}, but ${partitionName(partition)} ${offset > end ? `ends at ${end}` : 'did not have so many records yet'}`,
+        `the committed offset of ${name} is ${offset}, but ${logName(partition)} ${offset > end ? `ends at ${end}` : 'did not have so many records yet'}`,
         operation,
         sender,
       )

@@ -1,6 +1,6 @@
 import { appendTo, getOrInsert } from '@millrace/base'
 import { Findings } from './findings.ts'
-import { partitionName, type Operation } from './operation.ts'
+import { logName, type Operation } from './operation.ts'
 import type { Violation } from './violation.ts'
 
 /** A topic, from its creation to its deletion. Several topics can have one name, one after the other. */
@@ -126,13 +126,7 @@ function checkRecords(
       const problem =
         describeForeign(send, poll, incarnations.get(topicId)) ?? (isElsewhere ? 'is in two topics' : null)
       if (problem !== null)
-        findings.add(
-          'foreign-record',
-          `${value} in ${partitionName(poll)} of topic ${topicId} ${problem}`,
-          send,
-          home,
-          poll,
-        )
+        findings.add('foreign-record', `${value} in ${logName(poll)} of topic ${topicId} ${problem}`, send, home, poll)
     }
   }
 }
@@ -167,7 +161,7 @@ function checkOffsets(
   const byPartition = new Map<string, Operation[]>()
   for (const one of history) {
     if (one.kind !== 'commit' && one.kind !== 'committed') continue
-    const assign = `${partitionName(one)} of ${one.group}`
+    const assign = `${logName(one)} of ${one.group}`
     appendTo(byPartition, assign, one)
   }
   for (const operations of byPartition.values()) {
@@ -205,7 +199,7 @@ function checkCommitted(
   const { answer = -1, invokedUs, endedUs } = fetched
   const at = commits.findIndex(({ from }) => from === answer)
   const source = commits[at]
-  const assign = `the committed offset of ${partitionName(fetched)}, topic ${incarnation.id}, is ${answer}`
+  const assign = `the committed offset of ${logName(fetched)}, topic ${incarnation.id}, is ${answer}`
   if (source === undefined && answer >= 0)
     return findings.add('phantom-offset', `${assign}, which nobody committed`, fetched)
   if (source !== undefined && isForOtherTopic(source, incarnation))

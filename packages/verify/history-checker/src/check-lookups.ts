@@ -1,5 +1,5 @@
 import { ErrorCode, firstIndex } from '@millrace/base'
-import { partitionName, type Operation } from './operation.ts'
+import { logName, type Operation } from './operation.ts'
 import type { Findings } from './findings.ts'
 import type { HistoryIndex, PartitionHistory } from './history-index.ts'
 
@@ -27,7 +27,7 @@ function checkPositions(partition: PartitionHistory, findings: Findings): void {
     if (asked === 'epoch-end' && answer >= 0 && answer < from)
       findings.add(
         'position-lost',
-        `records of an epoch were read up to offset ${from} of ${partitionName(partition)}, but the epoch ends at ${answer}`,
+        `records of an epoch were read up to offset ${from} of ${logName(partition)}, but the epoch ends at ${answer}`,
         operation,
       )
     if (epoch < 0) continue
@@ -36,7 +36,7 @@ function checkPositions(partition: PartitionHistory, findings: Findings): void {
     if (asked === 'latest' && later && answer < known.end)
       findings.add(
         'latest-went-back',
-        `the end of ${partitionName(partition)} went back from ${known.end} to ${answer}`,
+        `the end of ${logName(partition)} went back from ${known.end} to ${answer}`,
         known.operation,
         operation,
       )
@@ -44,7 +44,7 @@ function checkPositions(partition: PartitionHistory, findings: Findings): void {
     if (outOfRange && later && from <= known.end && partition.deletable === 0)
       findings.add(
         'position-lost',
-        `${partitionName(partition)} was read up to offset ${from}, but this offset is out of range now`,
+        `${logName(partition)} was read up to offset ${from}, but this offset is out of range now`,
         known.operation,
         operation,
       )
@@ -80,7 +80,7 @@ function checkTimestamps({ senders }: HistoryIndex, partition: PartitionHistory,
     if (partition.deletable === 0 && at > 0 && (youngest[at - 1] as number) >= from)
       findings.add(
         'wrong-timestamp',
-        `an earlier record than offset ${answer} of ${partitionName(partition)} has the timestamp ${youngest[at - 1]}`,
+        `an earlier record than offset ${answer} of ${logName(partition)} has the timestamp ${youngest[at - 1]}`,
         lookup,
       )
   }

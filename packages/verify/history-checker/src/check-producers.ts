@@ -1,5 +1,5 @@
 import { appendTo } from '@millrace/base'
-import { partitionName, type Operation, type ProducerSequence } from './operation.ts'
+import { logName, type Operation, type ProducerSequence } from './operation.ts'
 import type { Findings } from './findings.ts'
 import type { HistoryIndex, PartitionHistory } from './history-index.ts'
 
@@ -35,14 +35,14 @@ export function checkSequences(index: HistoryIndex, partition: PartitionHistory,
         if (last !== null && offset <= last.offset)
           findings.add(
             'producer-order',
-            `batches of an idempotent producer are in the wrong order in ${partitionName(partition)}`,
+            `batches of an idempotent producer are in the wrong order in ${logName(partition)}`,
             last.send,
             send,
           )
         if (index.complete && before !== null && sameEpoch(before, send) && findBatchOffset(before, partition) === null)
           findings.add(
             'producer-gap',
-            `a batch of an idempotent producer is in ${partitionName(partition)}, but the one before it is missing`,
+            `a batch of an idempotent producer is in ${logName(partition)}, but the one before it is missing`,
             before,
             send,
           )

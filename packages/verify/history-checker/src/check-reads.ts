@@ -1,4 +1,4 @@
-import { partitionName, type Operation } from './operation.ts'
+import { logName, type Operation } from './operation.ts'
 import type { Findings } from './findings.ts'
 import type { HistoryIndex, PartitionHistory, Reader } from './history-index.ts'
 
@@ -10,7 +10,7 @@ export function checkReads(index: HistoryIndex, partition: PartitionHistory, fin
       if (first.value !== value)
         findings.add(
           'inconsistent-offsets',
-          `offset ${offset} of ${partitionName(partition)} had two values: ${first.value} and ${value}`,
+          `offset ${offset} of ${logName(partition)} had two values: ${first.value} and ${value}`,
           first.operation,
           poll,
         )

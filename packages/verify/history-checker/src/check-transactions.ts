@@ -1,7 +1,7 @@
 import { appendTo, firstIndex } from '@millrace/base'
 import { Findings } from './findings.ts'
 import { COPIES_TOPIC, type CommittedValue, type FinalLog, type Ledger, TRANSFERS_TOPIC } from './ledger.ts'
-import { type LedgerTransaction, type TransactionalWrite, partitionName, type Operation } from './operation.ts'
+import { type LedgerTransaction, type TransactionalWrite, logName, type Operation } from './operation.ts'
 import type { Violation } from './violation.ts'
 
 /** Does the same as {@link checkLedger}, and throws the first violation. */
@@ -15,7 +15,7 @@ export function checkTransactions(ledger: Ledger): void {
  */
 export function checkLedger(ledger: Ledger): readonly Violation[] {
   const findings = new Findings()
-  const logs = new Map(ledger.finalLogs.map((log) => [partitionName(log), new CommittedLog(log)]))
+  const logs = new Map(ledger.finalLogs.map((log) => [logName(log), new CommittedLog(log)]))
   for (const log of logs.values()) checkStableEnd(log.final, findings)
   const known = new Set<string>()
   for (const transaction of ledger.transactions) checkOutcome(transaction, { logs, known, findings })
@@ -54,7 +54,7 @@ function checkStableEnd({ lastStableOffset, highWatermark, ...topicPartition }: 
   if (lastStableOffset !== highWatermark)
     findings.add(
       'stable-offset',
-      `the last stable offset of ${partitionName(topicPartition)} is ${lastStableOffset}, but the high watermark is ${highWatermark}`,
+      `the last stable offset of ${logName(topicPartition)} is ${lastStableOffset}, but the high watermark is ${highWatermark}`,
     )
 }
 
@@ -70,7 +70,7 @@ function checkOutcome(transaction: LedgerTransaction, { logs, known, findings }:
   const { name, outcome, writes } = transaction
   const operation = toOperation(transaction)
   const isVisible = (write: TransactionalWrite): boolean => {
-    const offsets = logs.get(partitionName(write))?.offsetsOf(write.value) ?? []
+    const offsets = logs.get(logName(write))?.offsetsOf(write.value) ?? []
     return write.offset < 0 ? offsets.length > 0 && write.topic === TRANSFERS_TOPIC : offsets.includes(write.offset)
   }
   const seen = writes.find(isVisible)
@@ -93,7 +93,7 @@ function checkOutcome(transaction: LedgerTransaction, { logs, known, findings }:
       `${describeWrite(seen)} was read, but ${describeWrite(missing)} of the same transaction ${name} is missing`,
       operation,
     )
-  if (seen !== undefined) for (const write of writes) known.add(`${partitionName(write)} ${write.value}`)
+  if (seen !== undefined) for (const write of writes) known.add(`${logName(write)} ${write.value}`)
 }
 
 /** Every record has a transaction, and is there once. The records of one producer have the order in which it has sent them. */
@@ -101,15 +101,15 @@ function checkOrigins({ final }: CommittedLog, known: ReadonlySet<string>, findi
   const last = new Map<string, number>()
   const seen = new Set<string>()
   for (const { value, offset } of final.values) {
-    if (!known.has(`${partitionName(final)} ${value}`))
-      findings.add('phantom', `${value} is in ${partitionName(final)}, but no committed transaction has it`)
+    if (!known.has(`${logName(final)} ${value}`))
+      findings.add('phantom', `${value} is in ${logName(final)}, but no committed transaction has it`)
     if (seen.has(value))
-      findings.add('duplicate', `${value} is in ${partitionName(final)} more than once, last at offset ${offset}`)
+      findings.add('duplicate', `${value} is in ${logName(final)} more than once, last at offset ${offset}`)
     seen.add(value)
     if (final.topic === COPIES_TOPIC) continue
     const { producer, index } = parse(value)
     if (index <= (last.get(producer) ?? -1))
-      findings.add('producer-order', `${value} is out of order in ${partitionName(final)}, at offset ${offset}`)
+      findings.add('producer-order', `${value} is out of order in ${logName(final)}, at offset ${offset}`)
     last.set(producer, index)
   }
 }
@@ -118,14 +118,14 @@ function checkOrigins({ final }: CommittedLog, known: ReadonlySet<string>, findi
 function checkReads({ reads }: Ledger, logs: ReadonlyMap<string, CommittedLog>, findings: Findings): void {
   for (const read of reads) {
     const { from, next, values, client } = read
-    const now = logs.get(partitionName(read))?.between(from, next) ?? []
+    const now = logs.get(logName(read))?.between(from, next) ?? []
     const at = Array.from(values.length > now.length ? values : now).findIndex(
       (_, at) => describeValue(values[at]) !== describeValue(now[at]),
     )
     if (at >= 0)
       findings.add(
         'committed-changed',
-        `${client} has read ${describeValue(values[at])} in ${partitionName(read)} between offset ${from} and ${next}, but at the end there is ${describeValue(now[at])}`,
+        `${client} has read ${describeValue(values[at])} in ${logName(read)} between offset ${from} and ${next}, but at the end there is ${describeValue(now[at])}`,
       )
   }
 }
@@ -163,7 +163,7 @@ function parse(value: string): { readonly producer: string; readonly index: numb
 }
 
 function describeWrite(write: TransactionalWrite): string {
-  return `${write.value} at offset ${write.offset} of ${partitionName(write)}`
+  return `${write.value} at offset ${write.offset} of ${logName(write)}`
 }
 
 function describeValue(value: CommittedValue | undefined): string {

@@ -1,4 +1,4 @@
-import { partitionName, type Operation } from './operation.ts'
+import { logName, type Operation } from './operation.ts'
 import type { Findings } from './findings.ts'
 import { isAcknowledged, type PartitionHistory } from './history-index.ts'
 
@@ -20,7 +20,7 @@ function checkAcknowledged(partition: PartitionHistory, findings: Findings): voi
       if (other !== undefined)
         findings.add(
           'reassigned-offset',
-          `offset ${offset} of ${partitionName(partition)} was acknowledged for two values`,
+          `offset ${offset} of ${logName(partition)} was acknowledged for two values`,
           other,
           send,
         )

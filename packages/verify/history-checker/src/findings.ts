@@ -1,5 +1,5 @@
 import { Violation } from './violation.ts'
-import { partitionName, type Operation } from './operation.ts'
+import { logName, type Operation } from './operation.ts'
 
 /** The maximum number of reported violations of one invariant. */
 const MAX_OF_A_KIND = 5
@@ -23,7 +23,7 @@ export class Findings {
 function describeOperation(operation: Operation): string {
   const { client, kind, invokedUs, endedUs, outcome } = operation
   const asked = operation.asked === undefined ? '' : ` ${operation.asked}`
-  return `${seconds(invokedUs)} to ${seconds(endedUs)} ${client} ${kind}${asked} ${partitionName(operation)}: ${outcome}, ${describeDetails(operation)}`
+  return `${seconds(invokedUs)} to ${seconds(endedUs)} ${client} ${kind}${asked} ${logName(operation)}: ${outcome}, ${describeDetails(operation)}`
 }
 
 /** Describes what an operation has sent and received. */

@@ -1,5 +1,5 @@
 import { getOrInsert } from '@millrace/base'
-import { partitionName, type Operation, type TopicPartition } from './operation.ts'
+import { logName, type Operation, type TopicPartition } from './operation.ts'
 
 /** A value and the send that wrote it. */
 export interface Sender {
@@ -104,7 +104,7 @@ export class HistoryIndex {
   }
 
   of(operation: Operation): PartitionHistory {
-    const name = partitionName(operation)
+    const name = logName(operation)
     return getOrInsert(this.byName, name, () => new PartitionHistory(operation))
   }
 

@@ -1,3 +1,5 @@
+import { partitionName } from '@millrace/base'
+
 /**
  * What the producer of a transaction knows about its outcome. `open`: it has not sent a commit, so no reader may ever see the records. `unknown`: it has sent one
  * and got no response, so readers see all of them or none.
@@ -27,8 +29,8 @@ export interface TopicPartition {
 }
 
 /** The topic and the partition, as in `orders-3`. The topic alone if the partition is negative, which stands for the whole topic. */
-export function partitionName({ topic, partition }: TopicPartition): string {
-  return partition < 0 ? topic : `${topic}-${partition}`
+export function logName({ topic, partition }: TopicPartition): string {
+  return partition < 0 ? topic : partitionName({ topic, partition })
 }
 
 /** The producer id, epoch and base sequence of a batch. The result of `init-producer` has sequence 0. */

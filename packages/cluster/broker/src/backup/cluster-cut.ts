@@ -1,5 +1,5 @@
 import { randomUuid, type Steps, type Uuid, type World, LIMITS } from '@millrace/base'
-import { type FollowedImage, partitionKey, type TopicImage } from '@millrace/metadata'
+import { type FollowedImage, partitionIdKey, type TopicImage } from '@millrace/metadata'
 import {
   type BrokerCall,
   type Bucket,
@@ -86,7 +86,7 @@ export class ClusterCut {
   private async fetchNotes(brokerId: number, count: number): Promise<void> {
     for (let from = 0; from < count; from += NOTES_PER_CALL)
       for (const note of await this.deps.call(brokerId, 'notes', { cut: this.id, from, below: from + NOTES_PER_CALL }))
-        this.notes.set(partitionKey(note), note)
+        this.notes.set(partitionIdKey(note), note)
   }
 
   private *notesByLeader(topics: readonly TopicImage[]): Steps<ReadonlyMap<number, readonly LogSummary[]>> {
@@ -94,7 +94,7 @@ export class ClusterCut {
     let count = 0
     for (const { name, partitions } of topics)
       for (const partition of partitions) {
-        const note = this.notes.get(partitionKey(partition))
+        const note = this.notes.get(partitionIdKey(partition))
         const notes = led.get(partition.leader)
         if (notes === undefined || note?.leaderEpoch !== partition.leaderEpoch)
           throw new BackupError(`${name}-${partition.partition} got a new leader during the cut`)
@@ -109,7 +109,7 @@ export class ClusterCut {
     const { bucket, call, writer } = this.deps
     let previous: LogSummary | undefined
     const check = (next: LogRange): void => {
-      const note = this.notes.get(partitionKey(next))
+      const note = this.notes.get(partitionIdKey(next))
       // A compacted log that spans packs is not interrupted, because its upload might have to begin again.
       if (note !== previous || note?.isCompacted !== true) this.check()
       previous = note

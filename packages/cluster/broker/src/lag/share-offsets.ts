@@ -1,4 +1,5 @@
 import { ErrorCode } from '@millrace/base'
+import { partitionIdKey } from '@millrace/metadata'
 import type { SharePartitionKey, ShareStates } from '../share/types.ts'
 import { leaderBounds, type LogBounds } from './log-bounds.ts'
 import { queryLeader, type OffsetStreamsDeps, type PartitionId } from './offset-streams.ts'
@@ -23,7 +24,9 @@ export class CurrentShareOffsets implements ShareOffsets {
   describe(keys: readonly SharePartitionKey[], done: (offsets: readonly ShareOffset[]) => void): void {
     summarize(this.deps.shareStates, keys, (summaries) =>
       this.queryLeaders(keys, (bounds) =>
-        done(keys.map((key, at) => toShareOffset(summaries[at] as Summary | ErrorCode, bounds.get(partitionKey(key))))),
+        done(
+          keys.map((key, at) => toShareOffset(summaries[at] as Summary | ErrorCode, bounds.get(partitionIdKey(key)))),
+        ),
       ),
     )
   }
@@ -33,9 +36,9 @@ export class CurrentShareOffsets implements ShareOffsets {
     const { membership, slots, config } = this.deps
     const bounds = new Map<string, LogBounds>()
     const found = (id: PartitionId, known: LogBounds | null): void =>
-      void (known && bounds.set(partitionKey(id), known))
+      void (known && bounds.set(partitionIdKey(id), known))
     const byLeader = Map.groupBy(
-      new Map(ids.map((id) => [partitionKey(id), id])).values(),
+      new Map(ids.map((id) => [partitionIdKey(id), id])).values(),
       ({ topicId, partition }) => membership.image.topics.get(topicId)?.partitions[partition]?.leader ?? -1,
     )
     for (const id of byLeader.get(config.nodeId) ?? []) found(id, leaderBounds(slots.local(id.topicId, id.partition)))
@@ -48,10 +51,6 @@ export class CurrentShareOffsets implements ShareOffsets {
       queryLeader(this.deps, leader, requested, { found, done: responded })
     }
   }
-}
-
-function partitionKey({ topicId, partition }: PartitionId): string {
-  return `${topicId}:${partition}`
 }
 
 function toShareOffset(summary: Summary | ErrorCode, bounds: LogBounds | undefined): ShareOffset {

@@ -1,4 +1,4 @@
-import { getOrInsert, type Uuid, ZERO_UUID } from '@millrace/base'
+import { getOrInsert, partitionKey, type Uuid, ZERO_UUID } from '@millrace/base'
 import type { RecordNamed } from '../records/kinds.ts'
 
 type OffsetRecord = RecordNamed<'offsetCommit'>
@@ -25,7 +25,7 @@ export class PendingOffsets {
 
   /** The offsets that open transactions may commit for a partition, in the order of the log. */
   at(groupId: string, topic: string, partition: number): readonly PendingOffset[] {
-    return this.groups.get(groupId)?.get(partitionKey(topic, partition)) ?? NOTHING
+    return this.groups.get(groupId)?.get(partitionKey({ topic, partition })) ?? NOTHING
   }
 
   /** Whether an open transaction may change the offset of the partition. */
@@ -50,7 +50,7 @@ export class PendingOffsets {
   add(producerId: number, record: OffsetRecord): void {
     const { groupId, topic, partition } = record.key
     const partitions = getOrInsert(this.groups, groupId, () => new Map<string, PendingOffset[]>())
-    const key = partitionKey(topic, partition)
+    const key = partitionKey({ topic, partition })
     const others = (partitions.get(key) ?? []).filter((one) => one.producerId !== producerId)
     const topicId = record.value?.topicId ?? ZERO_UUID
     partitions.set(key, [...others, { topic, topicId, partition, record, producerId, order: this.order++ }])
@@ -59,7 +59,7 @@ export class PendingOffsets {
 
   /** An offset was committed without a transaction, or deleted: older ones of the same partition are superseded. */
   overridden({ key: { groupId, topic, partition } }: OffsetRecord): void {
-    this.keep(groupId, partitionKey(topic, partition), () => false)
+    this.keep(groupId, partitionKey({ topic, partition }), () => false)
   }
 
   /**
@@ -94,7 +94,3 @@ export class PendingOffsets {
 }
 
 const NOTHING: readonly PendingOffset[] = []
-
-function partitionKey(topic: string, partition: number): string {
-  return `${topic}/${partition}`
-}

@@ -1,5 +1,6 @@
 import { ErrorCode, type Uuid } from '@millrace/base'
 import type { BrokerContext, ShareReader } from '@millrace/broker'
+import { partitionIdKey } from '@millrace/metadata'
 import type { ShareAcknowledgeRequest } from '@millrace/protocol'
 import type { ClientConnection, TopicError } from '../connections/exchange.ts'
 
@@ -97,13 +98,13 @@ export class ShareSession {
     let count = 0
     for (const { topicId, partitions } of topics)
       for (const { partitionIndex } of partitions)
-        if (!this.partitions.has(partitionKey(topicId, partitionIndex))) count++
+        if (!this.partitions.has(partitionIdKey({ topicId, partition: partitionIndex }))) count++
     return count
   }
 
   /** The partition, which is added if the session does not have it. That does not make it fetched. */
   partition(topicId: Uuid, index: number): SessionPartition {
-    const key = partitionKey(topicId, index)
+    const key = partitionIdKey({ topicId, partition: index })
     let partition = this.partitions.get(key)
     if (partition === undefined) {
       this.partitions.set(key, (partition = new SessionPartition(topicId, index)))
@@ -119,7 +120,7 @@ export class ShareSession {
 
   /** The member keeps the records that it holds: a partition can be reassigned while they are processed. */
   forget(topicId: Uuid, index: number): void {
-    const partition = this.partitions.get(partitionKey(topicId, index))
+    const partition = this.partitions.get(partitionIdKey({ topicId, partition: index }))
     if (partition !== undefined) this.stopFetching(partition)
   }
 
@@ -148,7 +149,7 @@ export class ShareSession {
 
   /** Makes later fetches read the partition last, so that it does not starve the others. */
   moveToEnd(partition: SessionPartition): void {
-    const key = partitionKey(partition.topicId, partition.index)
+    const key = partitionIdKey({ topicId: partition.topicId, partition: partition.index })
     if (this.partitions.get(key) !== partition) return
     this.partitions.delete(key)
     this.partitions.set(key, partition)
@@ -159,7 +160,7 @@ export class ShareSession {
     for (const partition of this.lingering) {
       if (partition.lockedUntilUs > this.nowUs) continue
       this.lingering.delete(partition)
-      this.partitions.delete(partitionKey(partition.topicId, partition.index))
+      this.partitions.delete(partitionIdKey({ topicId: partition.topicId, partition: partition.index }))
       partition.reader?.close()
     }
   }
@@ -183,5 +184,3 @@ export class ShareSession {
     return this.broker.world.clock.monotonicUs()
   }
 }
-
-const partitionKey = (topicId: Uuid, index: number): string => `${topicId} ${index}`

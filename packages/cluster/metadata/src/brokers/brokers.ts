@@ -2,7 +2,7 @@ import { ErrorCode, isUuid } from '@millrace/base'
 import type { Uuid } from '@millrace/base'
 import { removeFromIsrs } from './departures.ts'
 import { outdatedDirectories, mergeGenerations, nextGenerations } from './directory-generations.ts'
-import { type BrokerImage, type PartitionImage, partitionKey, UNASSIGNED } from '../image/image.ts'
+import { type BrokerImage, type PartitionImage, partitionIdKey, UNASSIGNED } from '../image/image.ts'
 import { logDirRecords } from './log-dirs.ts'
 import type { MachineContext } from '../context.ts'
 import { isOffline, withOffline } from './offline-directories.ts'
@@ -149,7 +149,7 @@ function partitionChanges(
     fenced: true,
     shuttingDown: false,
   }
-  const damaged = new Set(request.damaged.map(partitionKey))
+  const damaged = new Set(request.damaged.map(partitionIdKey))
   const itself = new Set([brokerId])
   // In page-cache mode records may be lost, unless the old incarnation stopped cleanly.
   const fromMemory = old?.flushMode === 'pagecache'
@@ -160,7 +160,7 @@ function partitionChanges(
     used.add(directory)
     const older = outdated.includes(directory) ? { untrusted: itself, restored: itself } : {}
     // A backup that was made file by file is often damaged, too.
-    if (damaged.size > 0 && damaged.has(partitionKey(partition)))
+    if (damaged.size > 0 && damaged.has(partitionIdKey(partition)))
       return { ...older, untrusted: itself, damaged: itself }
     // It is also unknown whether an offline directory was closed cleanly.
     const lost = !directories.includes(directory) && (fromMemory || !isOffline(broker, directory))

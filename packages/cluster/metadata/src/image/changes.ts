@@ -1,6 +1,6 @@
 import type { Uuid } from '@millrace/base'
 import type { ClusterImage, ConfigResource, ImageChanges, PartitionImage, TopicImage } from './image.ts'
-import { partitionKey } from './image.ts'
+import { partitionIdKey } from './image.ts'
 import type { TableName } from '../records/table-records.ts'
 
 /** Without its state: a thousand states would outlive the young generation, and make full garbage collections frequent. */
@@ -63,7 +63,7 @@ export class ChangeCollector {
     const changed = [...this.changed.values()]
     if (this.heads.length === 0) return changed
     const withHeads = this.heads.filter(({ topicId, partition }) => image.partition(topicId, partition) !== null)
-    return [...new Map([...changed, ...withHeads].map((one) => [partitionKey(one), one])).values()]
+    return [...new Map([...changed, ...withHeads].map((one) => [partitionIdKey(one), one])).values()]
   }
 }
 

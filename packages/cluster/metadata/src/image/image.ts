@@ -7,7 +7,7 @@ import type { TierHead } from '../tiering/tier-head.ts'
 export const UNASSIGNED: Uuid = ZERO_UUID
 
 /**
- * The metadata of one partition. Each read from an image builds a new object, so compare partitions by {@link partitionKey} and their states
+ * The metadata of one partition. Each read from an image builds a new object, so compare partitions by {@link partitionIdKey} and their states
  * by `partitionEpoch`.
  */
 export interface PartitionImage {
@@ -53,7 +53,7 @@ export interface PartitionImage {
 }
 
 /** Identifies a partition in sets and maps. */
-export function partitionKey({ topicId, partition }: Pick<PartitionImage, 'topicId' | 'partition'>): string {
+export function partitionIdKey({ topicId, partition }: Pick<PartitionImage, 'topicId' | 'partition'>): string {
   return `${topicId}-${partition}`
 }
 

@@ -1,4 +1,4 @@
-import { getOrInsert, LIMITS, type Steps, type Uuid } from '@millrace/base'
+import { getOrInsert, LIMITS, partitionName, type Steps, type Uuid } from '@millrace/base'
 import { type ClusterImage, type PartitionImage } from '../image/image.ts'
 import { isOffline } from '../brokers/offline-directories.ts'
 import { isActive } from './partition-decider.ts'
@@ -115,8 +115,4 @@ function describeLocation({ replicas, directories }: PartitionImage, id: number,
   return path === ''
     ? `a log directory of node ${id}, which is offline`
     : `log directory ${path} of node ${id}, which is offline`
-}
-
-function partitionName({ topic, partition }: PartitionImage): string {
-  return `${topic}-${partition}`
 }

@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { epochError } from '../brokers/brokers.ts'
-import { type PartitionImage, partitionKey } from '../image/image.ts'
+import { type PartitionImage, partitionIdKey } from '../image/image.ts'
 import { isLost } from './leader-lineage.ts'
 import type { MachineContext } from '../context.ts'
 import type { OutdatedLeader, RequestedChange } from './requested-change.ts'
@@ -25,7 +25,7 @@ export function* replaceLeaders(
   const replaced = new Map<string, ReplacedLeader>()
   const records = yield* splitter.each(missing, (report) => {
     const partition = state.partition(report.topicId, report.partition)
-    const key = partitionKey(report)
+    const key = partitionIdKey(report)
     if (partition === null || replaced.has(key) || !isOutdated(partition, report, brokerId)) return null
     if (contradicts(report, state.tierHead(report.topicId, report.partition))) return null
     // A broker that cannot lead yet resends its report.

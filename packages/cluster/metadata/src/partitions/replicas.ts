@@ -1,6 +1,6 @@
 import { ErrorCode, type Uuid } from '@millrace/base'
 import { epochError } from '../brokers/brokers.ts'
-import { type PartitionImage, partitionKey } from '../image/image.ts'
+import { type PartitionImage, partitionIdKey } from '../image/image.ts'
 import { logDirRecords } from '../brokers/log-dirs.ts'
 import type { MachineContext } from '../context.ts'
 import { isFirstMention, succeeded } from '../outcome.ts'
@@ -29,12 +29,12 @@ export function* alterPartitions(
     }
     if (stale !== ErrorCode.NONE) return unchanged(stale)
     if (partition === null) return unchanged(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-    if (decided.has(partitionKey(partition))) return unchanged(ErrorCode.INVALID_REQUEST, null)
+    if (decided.has(partitionIdKey(partition))) return unchanged(ErrorCode.INVALID_REQUEST, null)
     const error = proposalProblem(decider, partition, item, brokerId)
     if (error !== ErrorCode.NONE) return unchanged(error)
     const requested = requestedBy(item, partition)
     if (requested === null) return unchanged(ErrorCode.NONE)
-    decided.add(partitionKey(partition))
+    decided.add(partitionIdKey(partition))
     const record = decider.change(partition, requested)
     if (record === null) return unchanged(ErrorCode.NONE)
     response.push(toResponse(item, ErrorCode.NONE, after(partition, record.value as RecordValue<'partitionChange'>)))

@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { epochError } from '../brokers/brokers.ts'
-import { type ClusterImage, type PartitionImage, partitionKey } from '../image/image.ts'
+import { type ClusterImage, type PartitionImage, partitionIdKey } from '../image/image.ts'
 import { logStartRecord } from '../partitions/log-starts.ts'
 import type { MachineContext } from '../context.ts'
 import type { Decision, RequestOf, ResponseOf } from '../requests.ts'
@@ -29,7 +29,7 @@ export function commitTiers(
   const changed = new Map<string, TierHead>()
   const response = commits.map((commit): ErrorCode => {
     const { topicId, partition, next } = commit
-    const old = changed.get(partitionKey(commit)) ?? state.tierHead(topicId, partition) ?? NO_TIER_HEAD
+    const old = changed.get(partitionIdKey(commit)) ?? state.tierHead(topicId, partition) ?? NO_TIER_HEAD
     if (isElsewhere && next !== null) return ErrorCode.INVALID_CONFIG
     const error =
       leaderError(state, brokerId, commit) ?? successorError(old, commit) ?? suspectLeaderError(state, old, commit)
@@ -37,7 +37,7 @@ export function commitTiers(
     const startOffset = Math.max(old.startOffset, commit.startOffset, state.deletedEnd(topicId, partition))
     const head = { ...(next === null || next.version === old.version ? old : next), startOffset }
     if (head.version === old.version && startOffset === old.startOffset) return ErrorCode.NONE
-    changed.set(partitionKey(commit), head)
+    changed.set(partitionIdKey(commit), head)
     const { topic } = state.partition(topicId, partition) as PartitionImage
     if (isTiered(state, topic)) records.push({ name: 'tierHead', value: { ...head, topicId, partition } })
     else records.push(logStartRecord({ topicId, partition, offset: startOffset }))

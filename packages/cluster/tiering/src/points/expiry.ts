@@ -1,5 +1,5 @@
 import { toChunks, type Uuid } from '@millrace/base'
-import { NO_TIER_HEAD, partitionKey, type TierHead } from '@millrace/metadata'
+import { NO_TIER_HEAD, partitionIdKey, type TierHead } from '@millrace/metadata'
 import { type Owner, ownerName } from '../ownership/owners.ts'
 import { type Bucket, mapConcurrently } from '../restore/bucket.ts'
 import { decodeHeader } from './format.ts'
@@ -15,7 +15,7 @@ export interface References {
   readonly sequence: number
   /** Its packs and its base. */
   readonly names: ReadonlySet<string>
-  /** Its heads, by `partitionKey`. */
+  /** Its heads, by `partitionIdKey`. */
   readonly heads: ReadonlyMap<string, TierHead>
   /** The topics whose remote tier any of the kept points refers to. */
   readonly tieredTopics: ReadonlySet<Uuid>
@@ -86,7 +86,7 @@ export async function removeData(
 export function oldestHeads(kept: readonly References[], partition: { topicId: Uuid; partition: number }): TierHead[] {
   return kept
     .filter(({ tieredTopics }) => tieredTopics.has(partition.topicId))
-    .map(({ heads }) => heads.get(partitionKey(partition)) ?? NO_TIER_HEAD)
+    .map(({ heads }) => heads.get(partitionIdKey(partition)) ?? NO_TIER_HEAD)
 }
 
 /** Rejects if a point cannot be read: without evidence nothing is garbage. */

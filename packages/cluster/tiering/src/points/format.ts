@@ -1,6 +1,6 @@
 // A point is stored as its difference from a base, and a base as its difference from nothing.
 import { type Steps, toChunks, type Uuid } from '@millrace/base'
-import { partitionKey, type TierHead } from '@millrace/metadata'
+import { partitionIdKey, type TierHead } from '@millrace/metadata'
 import { type Frame, FrameFormat, jsonArrays, parseJson } from '../format/frames.ts'
 
 /** Consecutive batches of one log in a pack. */
@@ -41,7 +41,7 @@ export interface SavedLog extends LogBounds {
 export interface Catalog {
   /** The parts of a metadata snapshot. */
   readonly imageParts: readonly Uint8Array[]
-  /** By `partitionKey`. */
+  /** By `partitionIdKey`. */
   readonly logs: ReadonlyMap<string, SavedLog>
 }
 
@@ -109,7 +109,7 @@ export function* decodeCatalog(bytes: Uint8Array, key: string, base: Catalog): S
     else if (kind === 'removedLogs') for (const id of parseJson(payload) as string[]) logs.delete(id)
     else if (kind === 'logs')
       for (const log of (parseJson(payload) as LogRow[]).map((row) => decodeLog(row, base)))
-        logs.set(partitionKey(log), log)
+        logs.set(partitionIdKey(log), log)
     yield
   }
   return { imageParts, logs }
@@ -130,7 +130,7 @@ function encodeLog(log: SavedLog, base: SavedLog | undefined): LogRow {
 }
 
 function decodeLog([topicId, partition, startOffset, tailOffset, end, head, rows]: LogRow, base: Catalog): SavedLog {
-  const before = base.logs.get(partitionKey({ topicId, partition }))?.extents ?? []
+  const before = base.logs.get(partitionIdKey({ topicId, partition }))?.extents ?? []
   const extents = rows.flatMap((row) => {
     if (row.length === 2) return before.slice(...row)
     const [pack, at, bytes, baseOffset, endOffset, lastEpoch, checksum] = row

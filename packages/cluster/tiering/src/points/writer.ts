@@ -1,5 +1,5 @@
 import { assert, IoError, LIMITS, type Steps, toChunks, type Uuid, type World } from '@millrace/base'
-import { partitionKey } from '@millrace/metadata'
+import { partitionIdKey } from '@millrace/metadata'
 import { type Owner, ownerName } from '../ownership/owners.ts'
 import { type Bucket, damageIn } from '../restore/bucket.ts'
 import type { LogSummary, LogRange } from './calls.ts'
@@ -51,9 +51,9 @@ export class PointWriter {
   private base = EMPTY_CATALOG
   /** The size of the points that were written since their base. */
   private deltaBytes = 0
-  /** By `partitionKey`. Their extents are in the bucket, but may have holes. */
+  /** By `partitionIdKey`. Their extents are in the bucket, but may have holes. */
   private logs = new Map<string, SavedLog>()
-  /** By `partitionKey`: where the logs ended when their uploads for the next point were last planned. */
+  /** By `partitionIdKey`: where the logs ended when their uploads for the next point were last planned. */
   private readonly sources = new Map<string, LogEnd>()
   private sparsePacks: ReadonlySet<string> = new Set()
   private logBytes = 0
@@ -126,7 +126,7 @@ export class PointWriter {
     const [small, compacted, others, moved]: [LogRange[], LogRange[], LogRange[], LogRange[]] = [[], [], [], []]
     for (const chunk of toChunks(notes, LOGS_PER_STEP)) {
       for (const note of chunk) {
-        const key = partitionKey(note)
+        const key = partitionIdKey(note)
         const before = this.logs.get(key)
         const extents = keptExtents(before?.extents ?? [], note, { sparsePacks, source: sources.get(key) })
         sources.set(key, logEnd(note, note.endOffset))
@@ -147,7 +147,7 @@ export class PointWriter {
 
   /** The extent is in the bucket. */
   add(range: LogRange, extent: Extent): void {
-    const key = partitionKey(range)
+    const key = partitionIdKey(range)
     const log = this.logs.get(key) as SavedLog
     this.logs.set(key, savedLog(log, withExtent(log.extents, extent)))
   }
@@ -242,7 +242,7 @@ export class PointWriter {
     const [logs, next] = [new Map<string, SavedLog>(), new Map<string, SavedLog>()]
     let logBytes = 0
     for (const note of content.notes) {
-      const key = partitionKey(note)
+      const key = partitionIdKey(note)
       const log = this.logs.get(key) as SavedLog
       assert(missingRanges(log.extents, note).length === 0, 'a restore point lacks records of its cut')
       // An undelete reuses the prefix, so no purge may run there even if the point has nothing in it.

@@ -1,3 +1,4 @@
+import { partitionKey } from '@millrace/base'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import type {
   FailureMode,
@@ -8,7 +9,6 @@ import type {
   TopicDescription,
 } from '../connector.ts'
 import { type Data, type Header, NOTHING, type SinkOffset, type SinkRecord, type TopicPartition } from '../record.ts'
-import { partitionKey } from '../settings/map-key.ts'
 import { SinkDelivery } from '../tasks/sink-delivery.ts'
 import { errorHandling, type HarnessOptions, TaskContexts, type TaskReports } from './task-contexts.ts'
 

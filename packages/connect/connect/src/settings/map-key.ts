@@ -1,12 +1,7 @@
-import type { SourceMap, TopicPartition } from '../record.ts'
+import type { SourceMap } from '../record.ts'
 
 /** The same text for maps with the same fields, in whatever order. */
 export function mapKey(map: SourceMap): string {
   const names = Object.keys(map).toSorted()
   return JSON.stringify(names.map((name) => [name, typeof map[name] === 'bigint' ? `${map[name]}n` : map[name]]))
-}
-
-/** For maps by partition. */
-export function partitionKey({ topic, partition }: TopicPartition): string {
-  return `${topic}:${partition}`
 }

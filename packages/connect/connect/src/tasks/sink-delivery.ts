@@ -1,6 +1,6 @@
+import { partitionKey } from '@millrace/base'
 import type { SinkClosing, SinkContext, SinkTask } from '../connector.ts'
 import type { SinkOffset, SinkRecord, TopicPartition } from '../record.ts'
-import { partitionKey } from '../settings/map-key.ts'
 import { withGracePeriod, LateError } from './grace-period.ts'
 import { withRetries } from './retry.ts'
 

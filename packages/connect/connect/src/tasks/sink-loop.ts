@@ -1,4 +1,4 @@
-import { restoreCount, undeleteCount } from '@millrace/base'
+import { partitionKey, restoreCount, undeleteCount } from '@millrace/base'
 import {
   type Client,
   type ConsumedRecord,
@@ -11,7 +11,6 @@ import {
 import type { FailureMode, SinkContext, SinkTask, TaskContext } from '../connector.ts'
 import { pause } from '../pause.ts'
 import type { SinkOffset, SinkRecord, TopicPartition } from '../record.ts'
-import { partitionKey } from '../settings/map-key.ts'
 import type { DeadLetters } from './dead-letters.ts'
 import { partitionOrigin } from './partition-origin.ts'
 import type { SinkConversion } from './sink-conversion.ts'

@@ -3,7 +3,7 @@ import {
   isTiered,
   NO_TIER_HEAD,
   type PartitionImage,
-  partitionKey,
+  partitionIdKey,
   targetReplicas,
   type TopicImage,
   topicSource,
@@ -160,7 +160,7 @@ export async function planTopics(
 ): Promise<readonly PlannedTopic[]> {
   const { point, defaults, maxReplicationFactor, notes } = planning
   const { image } = point
-  const logs = await bucket.runInTurns(groupInSteps(point.logs, partitionKey))
+  const logs = await bucket.runInTurns(groupInSteps(point.logs, partitionIdKey))
   // Tiered objects may be later than the point.
   const { commonPrefixes } = await bucket.list({ prefix: TOPICS_PREFIX, delimited: true })
   const uploadedTopics = new Set(commonPrefixes.flatMap((prefix) => parseTopicPrefix(prefix)?.topicId ?? []))
@@ -177,7 +177,7 @@ export async function planTopics(
       if (++count % PARTITIONS_PER_TURN === 0) await bucket.sleep(0)
       return planPartition(
         bucket,
-        { partition, log: logs.get(partitionKey(partition))?.[0] },
+        { partition, log: logs.get(partitionIdKey(partition))?.[0] },
         { ...planning, uploadedTopics },
       )
     })

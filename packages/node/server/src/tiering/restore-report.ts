@@ -1,6 +1,6 @@
 import { isInternalTopic, SCHEMAS_TOPIC, type Steps } from '@millrace/base'
 import type { LoweredOffset, RestoredPartition, RestoredTopic, RestoreReport } from '@millrace/client'
-import { NO_TIER_HEAD, partitionKey, type TierHead } from '@millrace/metadata'
+import { NO_TIER_HEAD, partitionIdKey, type TierHead } from '@millrace/metadata'
 import { parseBoolean } from '@millrace/settings'
 import type { SavedGroupOffset } from '@millrace/tiering'
 import { CLOCK_SKEW_MS, type PlannedTopic, type RestorePlan } from './restore-plan.ts'
@@ -29,7 +29,7 @@ export function restoredOffsets({ snapshot, topics }: RestorePlan): readonly Res
 export function* buildReport(plan: RestorePlan, { isDryRun }: { readonly isDryRun: boolean }): Steps<RestoreReport> {
   const { snapshot, url, damage, notes } = plan
   const { image } = snapshot
-  const ends = yield* groupInSteps(snapshot.ends, partitionKey)
+  const ends = yield* groupInSteps(snapshot.ends, partitionIdKey)
   const offsets = restoredOffsets(plan)
   const damaged = new Set(damage.map((text) => text.split(':')[0]))
   const describe = ({ topic, topicId, replicationFactor, settings, partitions }: PlannedTopic): RestoredTopic => ({
@@ -43,7 +43,7 @@ export function* buildReport(plan: RestorePlan, { isDryRun }: { readonly isDryRu
       0,
     ),
     partitions: partitions.map(({ head, lastSegment, log }, partition): RestoredPartition => {
-      const [seen] = ends.get(partitionKey({ topicId, partition })) ?? []
+      const [seen] = ends.get(partitionIdKey({ topicId, partition })) ?? []
       const { maxTimestamp = -1, uploadedMs = 0 } = lastSegment ?? {}
       const endOffset = log?.endOffset ?? headEndOffset(head)
       return {

@@ -9,7 +9,7 @@ import {
 } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
 import { BatchError, type Client, type NewOffset } from '@millrace/client'
-import { type ClusterImage, type PartitionImage, partitionKey, type TopicImage } from '@millrace/metadata'
+import { type ClusterImage, type PartitionImage, partitionIdKey, type TopicImage } from '@millrace/metadata'
 import { type ConfigKey, mergeLayers, type Properties, TOPIC_KEYS, topicConfigValue } from '@millrace/settings'
 import type { Bucket, SavedGroupOffset, SavedOffset, SavedSchema, SavedState } from '@millrace/tiering'
 
@@ -47,7 +47,7 @@ export async function readState(source: StateSource, before: SavedState): Promis
 }
 
 async function readEnds({ broker, client, bucket }: StateSource, before: SavedState): Promise<readonly SavedOffset[]> {
-  const known = await bucket.runInTurns(groupInSteps(before.ends, partitionKey))
+  const known = await bucket.runInTurns(groupInSteps(before.ends, partitionIdKey))
   const topics = [...broker.image.topics.values()].filter(({ name }) => !isInternalTopic(name))
   const ends: SavedOffset[] = []
   for (const chunk of toChunks(allPartitions(topics), PARTITIONS_PER_CALL)) {
@@ -63,7 +63,7 @@ async function readEnds({ broker, client, bucket }: StateSource, before: SavedSt
       return led.flatMap(({ topicId, partition }, at) => {
         const offset = found[at] ?? null
         return offset === null
-          ? (known.get(partitionKey({ topicId, partition })) ?? [])
+          ? (known.get(partitionIdKey({ topicId, partition })) ?? [])
           : [{ topicId, partition, offset, readMs }]
       })
     })

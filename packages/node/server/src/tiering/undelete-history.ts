@@ -1,6 +1,6 @@
 import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC } from '@millrace/base'
 import type { Client } from '@millrace/client'
-import { type PartitionImage, partitionKey } from '@millrace/metadata'
+import { type PartitionImage, partitionIdKey } from '@millrace/metadata'
 import { isGap, nextOffset, splitBatches } from '@millrace/records'
 import { mapConcurrently, readLogs, type RestorePoint } from '@millrace/tiering'
 import type { RestoreContext } from './restore-tasks.ts'
@@ -71,17 +71,17 @@ class HistoryReader {
 
   constructor(context: UndeleteContext, cursors: readonly Cursor[]) {
     this.context = context
-    this.cursors = new Map(cursors.map((cursor) => [partitionKey(cursor.partition), cursor]))
+    this.cursors = new Map(cursors.map((cursor) => [partitionIdKey(cursor.partition), cursor]))
     this.leaders = context.client.batchReader()
   }
 
   async readPoint({ owner, logs }: RestorePoint, when: { readonly isAfterPoint: boolean }): Promise<void> {
     const rests = logs.flatMap((log) => {
-      const from = this.cursors.get(partitionKey(log))?.offset
+      const from = this.cursors.get(partitionIdKey(log))?.offset
       return from === undefined ? [] : [{ ...log, extents: log.extents.filter(({ endOffset }) => endOffset > from) }]
     })
     for await (const { log, batches } of readLogs(this.context.bucket, { owner }, rests))
-      await this.replay(this.cursors.get(partitionKey(log)) as Cursor, batches, when)
+      await this.replay(this.cursors.get(partitionIdKey(log)) as Cursor, batches, when)
   }
 
   /** Reads what is committed now, and waits for the transactions that commit offsets of the deleted topics. */

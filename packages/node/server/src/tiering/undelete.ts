@@ -2,7 +2,7 @@
 // the last step, and each step can be repeated, so any broker can continue an attempt that was interrupted.
 import { ErrorCode, isoTime, MillraceError, scheduleTarget } from '@millrace/base'
 import type { UndeleteReport } from '@millrace/client'
-import { partitionKey, type RestoredTopic, topicIncarnation, topicSource } from '@millrace/metadata'
+import { partitionIdKey, type RestoredTopic, topicIncarnation, topicSource } from '@millrace/metadata'
 import type { RestoreClusterRequest } from '@millrace/protocol'
 import { mirrorSource } from '@millrace/settings'
 import { mapConcurrently, type SavedLog } from '@millrace/tiering'
@@ -64,13 +64,13 @@ class Undeletion {
     this.context = context
     this.plan = plan
     const saved = plan.point.logs.filter((log) => plan.topics.some(({ topicId }) => topicId === log.topicId))
-    this.logs = new Map(saved.map((log) => [partitionKey(log), { ...log, nextOffset: log.endOffset }]))
+    this.logs = new Map(saved.map((log) => [partitionIdKey(log), { ...log, nextOffset: log.endOffset }]))
     const delivered = queues.map((one) => ({
       ...one,
       offset: Math.max(one.startOffset, (one.batches.at(-1)?.lastOffset ?? -1) + 1),
     }))
     for (const position of [...offsets, ...delivered]) {
-      const log = this.logs.get(partitionKey(position))
+      const log = this.logs.get(partitionIdKey(position))
       if (log !== undefined && position.offset < log.endOffset + MAX_MISSING)
         log.nextOffset = Math.max(log.nextOffset, position.offset)
       if (log === undefined && position.topicId === plan.topic.id)
@@ -78,9 +78,9 @@ class Undeletion {
     }
     this.history = {
       transactions,
-      queues: queues.filter((state) => this.logs.has(partitionKey(state))),
+      queues: queues.filter((state) => this.logs.has(partitionIdKey(state))),
       offsets: offsets.flatMap((commit) => {
-        const log = this.logs.get(partitionKey(commit))
+        const log = this.logs.get(partitionIdKey(commit))
         // With the leader epoch of a lost record, a consumer would find its position truncated.
         return log === undefined ? [] : [commit.offset > log.endOffset ? { ...commit, leaderEpoch: -1 } : commit]
       }),

@@ -1,4 +1,4 @@
-import { MillraceError } from '@millrace/base'
+import { MillraceError, partitionName } from '@millrace/base'
 import { steadyNow, TestClock } from '../test-clock.ts'
 import { Stall } from './deployment.ts'
 import { describeEvents, explainFailure, explainInstability } from './findings.ts'
@@ -7,7 +7,6 @@ import type { ServiceReport, ServiceRunResult } from './report.ts'
 import { normalizer } from './results.ts'
 import { NotExercised, type Recording, type RunContext, type RunPlan, runService } from './run.ts'
 import { type PlannedScenario, planScenarios, triggerOf } from './scenarios.ts'
-import { partitionName } from './topics.ts'
 import { compare, conclude, type Expectation, suggestIgnore } from './verdict.ts'
 
 /** The test cluster would shift a more recent timestamp when its clock jumps, and the runs would differ. */

@@ -1,8 +1,8 @@
-import { pluralize } from '@millrace/base'
+import { partitionName, pluralize } from '@millrace/base'
 import { groupProgress, progressText } from '../group-progress.ts'
 import type { DeploymentDeps, Pending } from './deployment.ts'
 import { invalid } from './options.ts'
-import { type InputRecord, partitionName, type ServiceTopics, splitPhases } from './topics.ts'
+import { type InputRecord, type ServiceTopics, splitPhases } from './topics.ts'
 
 interface FeedDeps extends Omit<DeploymentDeps, 'commands'> {
   readonly topics: ServiceTopics

@@ -1,11 +1,10 @@
 // Each scenario begins when one instance has committed the first phase of the input, and ends with one instance. A
 // request triggers its fault, never a time, so that its name is enough to repeat it.
-import { nearestName } from '@millrace/base'
+import { nearestName, partitionName } from '@millrace/base'
 import type { GroupMember } from '@millrace/client'
 import { Stall } from './deployment.ts'
 import { invalid } from './options.ts'
 import { NotExercised, type RunContext } from './run.ts'
-import { partitionName } from './topics.ts'
 import type { Trigger } from './traffic.ts'
 
 export interface Fault {

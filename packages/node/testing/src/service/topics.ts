@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { errorMessage, parseExactJson } from '@millrace/base'
+import { errorMessage, parseExactJson, partitionName } from '@millrace/base'
 import { type Format, partitionOfKey } from '@millrace/client'
 import type { TestCluster } from '../test-cluster.ts'
 import { encode, type TestRecord } from '../test-topics.ts'
@@ -16,10 +16,6 @@ export interface InputRecord extends TestRecord {
 
 /** The input is written in three phases: before, during and after the fault. */
 const PHASES = 3
-
-export function partitionName({ topic, partition }: { readonly topic: string; readonly partition: number }): string {
-  return `${topic}-${partition}`
-}
 
 /**
  * Divides the input into phases, keeping the order of each key. Every partition has a record in the first phase, so

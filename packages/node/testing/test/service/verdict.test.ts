@@ -1,8 +1,8 @@
-import { parseExactJson } from '@millrace/base'
+import { parseExactJson, partitionName } from '@millrace/base'
 import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import type { Result } from '../../src/service/results.ts'
-import { partitionName, splitPhases } from '../../src/service/topics.ts'
+import { splitPhases } from '../../src/service/topics.ts'
 import { compare, conclude, type Expectation, suggestIgnore } from '../../src/service/verdict.ts'
 
 const record = (value: unknown, key: unknown = null, headers = {}): Result => ({

@@ -1,10 +1,10 @@
-import { ErrorCode, ZERO_UUID } from '@millrace/base'
+import { ErrorCode, partitionKey, ZERO_UUID } from '@millrace/base'
 import type { FetchResponse } from '@millrace/protocol'
 import { EARLIEST, listAvailableOffsets } from '../cluster/list-offsets.ts'
 import { fetchRecords } from '../consumer/fetch-requests.ts'
 import { ProtocolError } from '../errors.ts'
 import { BatchReader, measureBatches } from '../records/batch-reader.ts'
-import { partitionName, type TopicPartition } from '../records/topic-partition.ts'
+import type { TopicPartition } from '../records/topic-partition.ts'
 import { sleep } from '../world.ts'
 import { type AdminCall, offsetOptions } from './calls.ts'
 
@@ -43,16 +43,16 @@ export async function firstRecords(
   positions: readonly (TopicPartition & { readonly offset: number })[],
 ): Promise<readonly FirstRecord[]> {
   const partitions = new Map(
-    positions.map(({ topic, partition }) => [partitionName({ topic, partition }), { topic, partition }]),
+    positions.map(({ topic, partition }) => [partitionKey({ topic, partition }), { topic, partition }]),
   )
   const queries = Array.from(partitions.values(), (topicPartition) => ({ ...topicPartition, timestamp: EARLIEST }))
   const found = await listAvailableOffsets(call.cluster, queries, offsetOptions(call))
-  const starts = new Map(queries.map((query, at) => [partitionName(query), found[at]?.offset ?? null]))
+  const starts = new Map(queries.map((query, at) => [partitionKey(query), found[at]?.offset ?? null]))
   const searches = new Map<string, Search>()
   const requested = positions.map(({ topic, partition, offset }) => {
-    const start = starts.get(partitionName({ topic, partition })) ?? null
+    const start = starts.get(partitionKey({ topic, partition })) ?? null
     const next = Math.max(offset, start ?? 0)
-    const key = `${partitionName({ topic, partition })}/${next}`
+    const key = `${partitionKey({ topic, partition })}/${next}`
     const search: Search = searches.get(key) ?? {
       topic,
       partition,
@@ -77,7 +77,7 @@ async function searchAt(call: AdminCall, leader: number, searches: readonly Sear
     const open = Array.from(
       Map.groupBy(
         searches.filter(({ isDone }) => !isDone).sort((a, b) => a.emptyResponses - b.emptyResponses),
-        partitionName,
+        partitionKey,
       ).values(),
       ([first]) => first as Search,
     )
@@ -95,10 +95,10 @@ async function searchAt(call: AdminCall, leader: number, searches: readonly Sear
     if (response instanceof Error) return
     const responses = new Map(
       response.responses.flatMap(({ topic, partitions }) =>
-        partitions.map((data) => [partitionName({ topic, partition: data.partitionIndex }), data] as const),
+        partitions.map((data) => [partitionKey({ topic, partition: data.partitionIndex }), data] as const),
       ),
     )
-    const waiting = open.filter((search) => !advance(search, responses.get(partitionName(search))))
+    const waiting = open.filter((search) => !advance(search, responses.get(partitionKey(search))))
     for (const search of waiting) search.emptyResponses++
     if (waiting.length < open.length) round++
     else if (pausesMs.length === 0) return

@@ -1,6 +1,7 @@
+import { partitionKey } from '@millrace/base'
 import type { CommittedOffset, NewOffset } from '../cluster/committed-offsets.ts'
 import { LATEST, listAvailableOffsets, startOffsets } from '../cluster/list-offsets.ts'
-import { partitionName, sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
+import { sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
 import { type AdminCall, offsetOptions } from './calls.ts'
 import { firstRecords } from './first-records.ts'
 import type { GroupDescription, GroupMember } from './group-descriptions.ts'
@@ -49,14 +50,14 @@ export async function computeLag(
   { type, members }: GroupDescription,
   committed: readonly (CommittedOffset | ShareOffset)[],
 ): Promise<GroupLag> {
-  const offsets = new Map(committed.map((one) => [partitionName(one), one.offset]))
-  const reported = new Map(committed.map((one) => [partitionName(one), 'lag' in one ? one.lag : null]))
+  const offsets = new Map(committed.map((one) => [partitionKey(one), one.offset]))
+  const reported = new Map(committed.map((one) => [partitionKey(one), 'lag' in one ? one.lag : null]))
   const owners = type === 'share' ? [] : members
   const readers = new Map(
-    owners.flatMap((member) => member.assignment.map((one) => [partitionName(one), member] as const)),
+    owners.flatMap((member) => member.assignment.map((one) => [partitionKey(one), member] as const)),
   )
   const topicPartitions = new Map(
-    [...committed, ...members.flatMap(({ assignment }) => assignment)].map((one) => [partitionName(one), one]),
+    [...committed, ...members.flatMap(({ assignment }) => assignment)].map((one) => [partitionKey(one), one]),
   )
   const queries = sortPartitions([...topicPartitions.values()]).map(({ topic, partition }) => ({
     topic,
@@ -68,7 +69,7 @@ export async function computeLag(
     return {
       topic,
       partition,
-      offset: offsets.get(partitionName({ topic, partition })) ?? null,
+      offset: offsets.get(partitionKey({ topic, partition })) ?? null,
       end: ends[at]?.offset ?? null,
     }
   })
@@ -76,12 +77,12 @@ export async function computeLag(
     offset !== null && offset < (end ?? 0) ? [{ ...topicPartition, offset }] : [],
   )
   const firsts = await firstRecords(call, behind)
-  const nexts = new Map(behind.map((topicPartition, at) => [partitionName(topicPartition), firsts[at]?.offset]))
+  const nexts = new Map(behind.map((topicPartition, at) => [partitionKey(topicPartition), firsts[at]?.offset]))
   const partitions = known.map((one) => {
     const { offset, end } = one
-    const lag = offset === null || end === null ? null : Math.max(0, end - (nexts.get(partitionName(one)) ?? offset))
-    const unfinished = lag === null ? null : Math.min(lag, reported.get(partitionName(one)) ?? lag)
-    return { ...one, lag: unfinished, member: readers.get(partitionName(one)) ?? null }
+    const lag = offset === null || end === null ? null : Math.max(0, end - (nexts.get(partitionKey(one)) ?? offset))
+    const unfinished = lag === null ? null : Math.min(lag, reported.get(partitionKey(one)) ?? lag)
+    return { ...one, lag: unfinished, member: readers.get(partitionKey(one)) ?? null }
   })
   return { total: partitions.reduce((sum, { lag }) => sum + (lag ?? 0), 0), partitions }
 }

@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, partitionKey } from '@millrace/base'
 import {
   DeleteGroupsApi,
   DescribeGroupsApi,
@@ -24,7 +24,7 @@ import type { Connection } from '../cluster/connection.ts'
 import { Coordinators, type Query } from '../cluster/coordinators.ts'
 import { ConnectionError, KafkaError, TimeoutError } from '../errors.ts'
 import { check } from '../options.ts'
-import { byTopic, partitionName, sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
+import { byTopic, sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
 import { rethrowNeeding } from '../security/authorization-error.ts'
 import { GROUPS } from './arguments.ts'
 import { describableGroups } from './authorized.ts'
@@ -171,7 +171,7 @@ export class GroupAdmin {
    */
   async copyOffsets(groupId: string, offsets: readonly OffsetCopy[], options: CallOptions = {}): Promise<void> {
     check('admin.groups.copyOffsets', GROUPS.copyOffsets, { groupId, offsets, options })
-    const epochs = new Map(offsets.map((one) => [partitionName(one), epochOfCopy(one)]))
+    const epochs = new Map(offsets.map((one) => [partitionKey(one), epochOfCopy(one)]))
     await this.calls.run(options, (call) => this.commit(call, groupId, offsets, epochs)).catch(rethrowNeeding('read'))
   }
 
@@ -307,7 +307,7 @@ export class GroupAdmin {
       partitions: topic.partitions.map((one) => ({
         ...one,
         committedLeaderEpoch:
-          leaderEpochs.get(partitionName({ topic: topic.name, partition: one.partitionIndex })) ?? -1,
+          leaderEpochs.get(partitionKey({ topic: topic.name, partition: one.partitionIndex })) ?? -1,
       })),
     }))
     const request = { ...usual, topics }
@@ -388,12 +388,12 @@ interface TopicResult {
 function checkEach(topics: readonly TopicResult[], requested: readonly TopicPartition[], what: string): void {
   const responses = new Map(
     topics.flatMap(({ name, partitions }) =>
-      partitions.map((one) => [partitionName({ topic: name, partition: one.partitionIndex }), one] as const),
+      partitions.map((one) => [partitionKey({ topic: name, partition: one.partitionIndex }), one] as const),
     ),
   )
   for (const one of requested)
     checkPartitionResponse(
-      responses.get(partitionName(one)),
+      responses.get(partitionKey(one)),
       `${what} for topic ${one.topic} partition ${one.partition}`,
     )
 }

@@ -1,9 +1,9 @@
-import { argument, ErrorCode } from '@millrace/base'
+import { argument, ErrorCode, partitionKey } from '@millrace/base'
 import { AlterReplicaLogDirsApi, DescribeLogDirsApi, type DescribeLogDirsResponse } from '@millrace/protocol'
 import { checkResponse, responseError } from '../cluster/check-response.ts'
 import { KafkaError } from '../errors.ts'
 import { check } from '../options.ts'
-import { byTopic, partitionName, sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
+import { byTopic, sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
 import { namedArguments, limits as limitFields, OPTIONS, options as limits, partitions } from './arguments.ts'
 import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
 import { unwrapAll, toChangeOutcome, type Outcome } from './outcomes.ts'
@@ -154,12 +154,12 @@ async function moveAt(
     const { results } = await call.sendToBroker(broker, AlterReplicaLogDirsApi, { dirs })
     const responses = new Map(
       results.flatMap(({ topicName, partitions }) =>
-        partitions.map((one) => [partitionName({ topic: topicName, partition: one.partitionIndex }), one] as const),
+        partitions.map((one) => [partitionKey({ topic: topicName, partition: one.partitionIndex }), one] as const),
       ),
     )
     return moves.map((move) =>
       toChangeOutcome(
-        responses.get(partitionName(move)),
+        responses.get(partitionKey(move)),
         `topic ${move.topic} partition ${move.partition} at broker ${broker}`,
       ),
     )

@@ -1,5 +1,5 @@
+import { partitionKey } from '@millrace/base'
 import type { TopicMetadata } from '../cluster/metadata-cache.ts'
-import { partitionName } from '../records/topic-partition.ts'
 import type { Admin } from './admin.ts'
 
 const TIMEOUT_MS = 3_000
@@ -16,13 +16,13 @@ export async function withOriginalReplicas(
     return topics
   const moves = await admin.reassignments(undefined, { timeoutMs: TIMEOUT_MS }).catch(() => [])
   const original = new Map(
-    moves.map((move) => [partitionName(move), move.replicas.filter((id) => !move.adding.includes(id))]),
+    moves.map((move) => [partitionKey(move), move.replicas.filter((id) => !move.adding.includes(id))]),
   )
   return topics.map((topic) => ({
     ...topic,
     partitions: topic.partitions.map((state) => ({
       ...state,
-      replicas: original.get(partitionName({ topic: topic.name, partition: state.partition })) ?? state.replicas,
+      replicas: original.get(partitionKey({ topic: topic.name, partition: state.partition })) ?? state.replicas,
     })),
   }))
 }

@@ -1,8 +1,8 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, partitionKey } from '@millrace/base'
 import { AlterPartitionReassignmentsApi, ElectLeadersApi, ListPartitionReassignmentsApi } from '@millrace/protocol'
 import { type ErrorFields, checkResponse, checkPartitionResponse } from '../cluster/check-response.ts'
 import { KafkaError } from '../errors.ts'
-import { byTopic, partitionName, sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
+import { byTopic, sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
 import type { AdminCall } from './calls.ts'
 import { toChangeOutcome, type Outcome } from './outcomes.ts'
 
@@ -36,7 +36,7 @@ export function reassign(
     checkResponse(response, 'partition moves')
     const results = indexResults(response.responses, ({ partitionIndex }) => partitionIndex)
     return open.map((move) =>
-      toChangeOutcome(results.get(partitionName(move)), formatPartition(move), checkPartitionResponse),
+      toChangeOutcome(results.get(partitionKey(move)), formatPartition(move), checkPartitionResponse),
     )
   }
   return call.runMutations('partition moves', moves, attempt, ErrorCode.NO_REASSIGNMENT_IN_PROGRESS)
@@ -87,7 +87,7 @@ export function electLeaders(
     checkResponse(response, 'elections')
     const named = response.replicaElectionResults.map((one) => ({ name: one.topic, partitions: one.partitionResult }))
     const results = indexResults(named, ({ partitionId }) => partitionId)
-    return open.map((one) => electionOutcome(results.get(partitionName(one)), formatPartition(one)))
+    return open.map((one) => electionOutcome(results.get(partitionKey(one)), formatPartition(one)))
   })
 }
 
@@ -124,7 +124,7 @@ export function indexResults<P>(
 ): ReadonlyMap<string, P> {
   return new Map(
     topics.flatMap(({ name, partitions }) =>
-      partitions.map((one) => [partitionName({ topic: name, partition: indexOf(one) }), one] as const),
+      partitions.map((one) => [partitionKey({ topic: name, partition: indexOf(one) }), one] as const),
     ),
   )
 }

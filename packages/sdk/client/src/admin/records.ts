@@ -1,11 +1,11 @@
-import { ErrorCode, isRetriable, ZERO_UUID } from '@millrace/base'
+import { ErrorCode, isRetriable, partitionKey, ZERO_UUID } from '@millrace/base'
 import { DeleteRecordsApi, DescribeProducersApi, ProduceApi, WriteTxnMarkersApi } from '@millrace/protocol'
 import { withMaxVersion } from '../cluster/api-versions.ts'
 import { type ErrorFields, checkResponse } from '../cluster/check-response.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { EARLIEST, type FoundOffset, LATEST, listOffsets, listAvailableOffsets } from '../cluster/list-offsets.ts'
 import { KafkaError } from '../errors.ts'
-import { byTopic, partitionName, type TopicPartition } from '../records/topic-partition.ts'
+import { byTopic, type TopicPartition } from '../records/topic-partition.ts'
 import { type AdminCall, offsetOptions } from './calls.ts'
 import { toChangeOutcome, type Outcome, captureOutcome, unwrapOne } from './outcomes.ts'
 import { indexResults, formatPartition } from './partitions.ts'
@@ -202,7 +202,7 @@ export function abortTransactions(
         ofProducer.flatMap(({ topics }) => topics),
         ({ partitionIndex }) => partitionIndex,
       )
-      return toChangeOutcome(results.get(partitionName(one)), formatPartition(one))
+      return toChangeOutcome(results.get(partitionKey(one)), formatPartition(one))
     })
   })
 }
@@ -216,7 +216,7 @@ function toOutcomes<P extends ErrorFields & { readonly partitionIndex: number },
   const results = indexResults(topics, ({ partitionIndex }) => partitionIndex)
   return requested.map((one) =>
     captureOutcome(() => {
-      const result = results.get(partitionName(one))
+      const result = results.get(partitionKey(one))
       checkResponse(result, formatPartition(one))
       return read(result as P)
     }),

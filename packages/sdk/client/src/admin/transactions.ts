@@ -1,11 +1,11 @@
-import { argument, ErrorCode, TRANSACTION_STATE_TOPIC } from '@millrace/base'
+import { argument, ErrorCode, partitionKey, TRANSACTION_STATE_TOPIC } from '@millrace/base'
 import { DescribeTransactionsApi, InitProducerIdApi, ListTransactionsApi } from '@millrace/protocol'
 import { checkResponse } from '../cluster/check-response.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { Coordinators } from '../cluster/coordinators.ts'
 import { KafkaError } from '../errors.ts'
 import { check } from '../options.ts'
-import { partitionName, sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
+import { sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
 import { namedArguments, limits, OPTIONS, options, partitions, texts } from './arguments.ts'
 import type { AdminCalls, CallOptions } from './calls.ts'
 import { unwrapAll, type Outcome } from './outcomes.ts'
@@ -116,12 +116,12 @@ export class TransactionAdmin {
     )
     const ids = new Map(
       known.flatMap(({ transactionalId, producerId, partitions: own }) =>
-        own.map((topicPartition) => [`${producerId} ${partitionName(topicPartition)}`, transactionalId] as const),
+        own.map((topicPartition) => [`${producerId} ${partitionKey(topicPartition)}`, transactionalId] as const),
       ),
     )
     const open = found.map((one) => ({
       ...one,
-      transactionalId: ids.get(`${one.producerId} ${partitionName(one)}`) ?? null,
+      transactionalId: ids.get(`${one.producerId} ${partitionKey(one)}`) ?? null,
     }))
     const unknown = open.filter(({ transactionalId }) => transactionalId === null)
     if (unknown.length === 0) return open
@@ -174,7 +174,7 @@ export class TransactionAdmin {
     partitions: readonly TopicPartition[],
     options: CallOptions,
   ): Promise<readonly Omit<PartitionTransaction, 'transactionalId'>[]> {
-    const topicPartitions = sortPartitions([...new Map(partitions.map((one) => [partitionName(one), one])).values()])
+    const topicPartitions = sortPartitions([...new Map(partitions.map((one) => [partitionKey(one), one])).values()])
     const responses = unwrapAll('partitions', await this.calls.run(options, (call) => producers(call, topicPartitions)))
     return topicPartitions.flatMap(({ topic, partition }, at) =>
       (responses[at] ?? [])
@@ -207,9 +207,7 @@ type TransactionKey = Pick<PartitionTransaction, 'topic' | 'partition' | 'produc
 
 function isSame(one: TransactionKey, two: TransactionKey): boolean {
   return (
-    partitionName(one) === partitionName(two) &&
-    one.producerId === two.producerId &&
-    one.firstOffset === two.firstOffset
+    partitionKey(one) === partitionKey(two) && one.producerId === two.producerId && one.firstOffset === two.firstOffset
   )
 }
 

@@ -1,6 +1,6 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, partitionKey } from '@millrace/base'
 import { KafkaError } from '../errors.ts'
-import { partitionName, type TopicPartition } from '../records/topic-partition.ts'
+import type { TopicPartition } from '../records/topic-partition.ts'
 import type { ClientWorld } from '../world.ts'
 
 interface Write {
@@ -51,7 +51,7 @@ export class OffsetWrites {
     { group, offsets }: { readonly group: string; readonly offsets: readonly TopicPartition[] },
     send: () => Promise<void>,
   ): Promise<void> {
-    const write = { group, partitions: offsets.map(partitionName) }
+    const write = { group, partitions: offsets.map(partitionKey) }
     const renewals = [...this.renewals].filter((renewal) => renewal.group === group)
     this.transactional.add(write)
     try {
@@ -74,8 +74,8 @@ export class OffsetWrites {
     const renewal = { group, changed: new Set(inFlight), claimed: new Set<string>(), answered }
     this.renewals.add(renewal)
     const claim = (partition: TopicPartition): boolean => {
-      if (renewal.changed.has(partitionName(partition))) return false
-      renewal.claimed.add(partitionName(partition))
+      if (renewal.changed.has(partitionKey(partition))) return false
+      renewal.claimed.add(partitionKey(partition))
       return true
     }
     try {

@@ -1,10 +1,10 @@
-import { ErrorCode, timerMs } from '@millrace/base'
+import { ErrorCode, partitionKey, timerMs } from '@millrace/base'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { ConnectionPool } from '../cluster/connection-pool.ts'
 import { startOffsets, type StartPosition } from '../cluster/list-offsets.ts'
 import { KafkaError } from '../errors.ts'
 import type { RecordDecoder } from '../records/decoder.ts'
-import { partitionName, type TopicPartition } from '../records/topic-partition.ts'
+import type { TopicPartition } from '../records/topic-partition.ts'
 import type { ClientTimer } from '../world.ts'
 import type { FetchSettings } from './fetch-requests.ts'
 import { Fetcher } from './fetcher.ts'
@@ -80,7 +80,7 @@ export class FetchLoop {
   }
 
   find(topicPartition: TopicPartition): OwnedPartition | undefined {
-    return this.owners.get(partitionName(topicPartition))
+    return this.owners.get(partitionKey(topicPartition))
   }
 
   /** Throws `KafkaError` unless the consumer owns the partition. One that is being revoked is accepted, because a handler cannot know of that. */
@@ -94,13 +94,13 @@ export class FetchLoop {
   add(topicPartition: TopicPartition, range: FetchRange): OwnedPartition {
     const owner = new OwnedPartition(topicPartition, range, this.scheduler.budget)
     if (this.isStopped) owner.state = 'stopped'
-    this.owners.set(partitionName(topicPartition), owner)
+    this.owners.set(partitionKey(topicPartition), owner)
     this.changed()
     return owner
   }
 
   remove(owner: OwnedPartition, state: 'released' | 'lost'): void {
-    if (this.find(owner) === owner) this.owners.delete(partitionName(owner))
+    if (this.find(owner) === owner) this.owners.delete(partitionKey(owner))
     owner.end(state)
     this.changed()
   }

@@ -1,4 +1,4 @@
-import { ErrorCode, ZERO_UUID } from '@millrace/base'
+import { ErrorCode, partitionKey, ZERO_UUID } from '@millrace/base'
 import type { FetchResponse } from '@millrace/protocol'
 import { responseError } from '../cluster/check-response.ts'
 import type { Cluster } from '../cluster/cluster.ts'
@@ -6,7 +6,7 @@ import type { ConnectionPool } from '../cluster/connection-pool.ts'
 import { type Denials, MetadataRefresher } from '../cluster/metadata-refresher.ts'
 import { KafkaError, mayContinue, ProtocolError } from '../errors.ts'
 import { BatchReader, measureBatches } from '../records/batch-reader.ts'
-import { partitionName, type TopicPartition } from '../records/topic-partition.ts'
+import type { TopicPartition } from '../records/topic-partition.ts'
 import { backoff } from '../retry.ts'
 import { needing } from '../security/authorization-error.ts'
 import { type FetchPosition, fetchRecords, type FetchSettings, forTopic } from './fetch-requests.ts'
@@ -182,7 +182,7 @@ export class Fetcher {
 
   private handleFetchResponse(response: FetchResponse, positions: readonly RequestedPosition[]): void {
     const names = new Map(positions.map(({ topic, topicId }) => [topicId, topic]))
-    const byName = new Map(positions.map((requested) => [partitionName(requested), requested]))
+    const byName = new Map(positions.map((requested) => [partitionKey(requested), requested]))
     for (const { topic, topicId, partitions } of response.responses)
       for (const data of partitions) {
         const requested = byName.get(`${topic || names.get(topicId)}/${data.partitionIndex}`)

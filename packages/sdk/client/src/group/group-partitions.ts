@@ -1,11 +1,11 @@
-import { ErrorCode, ZERO_UUID } from '@millrace/base'
+import { ErrorCode, partitionKey, ZERO_UUID } from '@millrace/base'
 import { CloseDeadline } from '../closing.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { CommittedOffset } from '../cluster/committed-offsets.ts'
 import { WHOLE_LOG, type OwnedPartition } from '../consumer/cursor.ts'
 import type { FetchLoop } from '../consumer/fetch-loop.ts'
 import { KafkaError, mayContinue } from '../errors.ts'
-import { partitionName, type TopicPartition } from '../records/topic-partition.ts'
+import type { TopicPartition } from '../records/topic-partition.ts'
 import { isAccessError, needing } from '../security/authorization-error.ts'
 import { sleep } from '../world.ts'
 import { LostPartitions } from './lost-partitions.ts'
@@ -76,8 +76,8 @@ export class GroupPartitions implements RebalanceListener {
     const { cluster, fetchLoop, signal } = this.deps
     const ownedPartitions = partitions.map((topicPartition) => {
       const owned = fetchLoop.add(topicPartition, { ...WHOLE_LOG, topicId: ZERO_UUID, unresolvedStart: 'committed' })
-      if (this.previouslyOwned.has(partitionName(topicPartition))) owned.lowest = Number.POSITIVE_INFINITY
-      owned.lostAt = this.previouslyOwned.get(partitionName(topicPartition)) ?? 0
+      if (this.previouslyOwned.has(partitionKey(topicPartition))) owned.lowest = Number.POSITIVE_INFINITY
+      owned.lostAt = this.previouslyOwned.get(partitionKey(topicPartition)) ?? 0
       void this.lost.awaitCalls(owned)
       return owned
     })
@@ -182,7 +182,7 @@ export class GroupPartitions implements RebalanceListener {
   private remove(owned: OwnedPartition, state: 'released' | 'lost'): void {
     if (owned.isHeld && owned.firstUncommitted !== null) this.hasLostProgress = true
     if (owned.isHeld)
-      this.previouslyOwned.set(partitionName(owned), Math.max(owned.lostAt, state === 'lost' ? owned.reached : 0))
+      this.previouslyOwned.set(partitionKey(owned), Math.max(owned.lostAt, state === 'lost' ? owned.reached : 0))
     this.deps.fetchLoop.remove(owned, state)
   }
 
@@ -207,7 +207,7 @@ export class GroupPartitions implements RebalanceListener {
       const responses = await offsets.fetch(known)
       if ([...responses.values()].some((found) => 'offset' in found && found.offset < 0)) await groupStart.loadMarks()
       for (const { owned, topicId } of known.filter((one) => isInitializing(one.owned))) {
-        const found = responses.get(partitionName(owned)) as CommittedOffset | KafkaError
+        const found = responses.get(partitionKey(owned)) as CommittedOffset | KafkaError
         if (found instanceof KafkaError) this.failUnlessTransient(found)
         else this.seekToCommitted(owned, topicId, found)
       }

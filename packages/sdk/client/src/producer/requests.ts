@@ -1,4 +1,4 @@
-import { ErrorCode, ZERO_UUID } from '@millrace/base'
+import { ErrorCode, partitionKey, ZERO_UUID } from '@millrace/base'
 import { NO_LEADER, ProduceApi, type ProduceRequest, type ProduceResponse } from '@millrace/protocol'
 import { withMaxVersion } from '../cluster/api-versions.ts'
 import type { Cluster } from '../cluster/cluster.ts'
@@ -101,7 +101,7 @@ export class ProduceRequests {
   async send(leader: number, batches: readonly SentBatch[]): Promise<readonly (PartitionResponse | Error)[]> {
     try {
       const byPartition = await this.request(leader, batches)
-      return batches.map(({ queue }) => byPartition.get(partitionKey(queue.topic, queue.partition)) ?? leftOut())
+      return batches.map(({ queue }) => byPartition.get(partitionKey(queue)) ?? leftOut())
     } catch (error) {
       return batches.map(() => error as Error)
     }
@@ -142,7 +142,10 @@ export class ProduceRequests {
     if (!this.size.refuses(name, bytes)) return null
     const errorMessage = `a batch of ${bytes} bytes does not fit into a request (maxRequestBytes)`
     return new Map([
-      [partitionKey(name, index), { ...UNKNOWN_OFFSET, index, errorCode: ErrorCode.MESSAGE_TOO_LARGE, errorMessage }],
+      [
+        partitionKey({ topic: name, partition: index }),
+        { ...UNKNOWN_OFFSET, index, errorCode: ErrorCode.MESSAGE_TOO_LARGE, errorMessage },
+      ],
     ])
   }
 
@@ -263,10 +266,9 @@ function byPartition(
   const byPartition = new Map<string, PartitionResponse>()
   for (const { name, topicId, partitionResponses } of responses)
     for (const partition of partitionResponses)
-      byPartition.set(partitionKey(name === '' ? (names.get(topicId) ?? '') : name, partition.index), partition)
+      byPartition.set(
+        partitionKey({ topic: name === '' ? (names.get(topicId) ?? '') : name, partition: partition.index }),
+        partition,
+      )
   return byPartition
-}
-
-function partitionKey(topic: string, partition: number): string {
-  return `${topic}/${partition}`
 }

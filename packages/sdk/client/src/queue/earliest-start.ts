@@ -1,10 +1,9 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, partitionKey } from '@millrace/base'
 import { AdminCalls } from '../admin/calls.ts'
 import { ShareGroupAdmin } from '../admin/share-groups.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { KafkaError } from '../errors.ts'
 import type { SubscribedTopics } from '../group/membership/subscribed-topics.ts'
-import { partitionName } from '../records/topic-partition.ts'
 import { AuthorizationError } from '../security/authorization-error.ts'
 import { type ConfigDeps, isRefusal, type ShareGroupConfig } from './group-config.ts'
 import { sharePartitionKey, type SharePartition } from './job.ts'
@@ -68,11 +67,11 @@ export class EarliestStart {
   private async startedPartitions(topics: readonly string[]): Promise<ReadonlySet<string> | null> {
     const { cluster, pool, group, signal } = this.deps
     const offsets = await new ShareGroupAdmin(new AdminCalls(cluster, pool)).offsets(group, { signal })
-    const started = new Set(offsets.map(partitionName))
+    const started = new Set(offsets.map(partitionKey))
     const keys = new Set<string>()
     for (const topic of topics) {
       const { topicId, partitions } = await cluster.topic(topic, signal)
-      if (!partitions.every(({ partition }) => started.has(partitionName({ topic, partition })))) return null
+      if (!partitions.every(({ partition }) => started.has(partitionKey({ topic, partition })))) return null
       for (const { partition } of partitions) keys.add(sharePartitionKey(topicId, partition))
     }
     return keys.size === 0 ? null : keys

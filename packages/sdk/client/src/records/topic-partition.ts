@@ -25,8 +25,3 @@ export function byTopic<T extends TopicPartition>(
 ): readonly (readonly [string, readonly T[]])[] {
   return [...Map.groupBy(partitions, ({ topic }) => topic)]
 }
-
-/** A key for maps and sets. */
-export function partitionName({ topic, partition }: TopicPartition): string {
-  return `${topic}/${partition}`
-}

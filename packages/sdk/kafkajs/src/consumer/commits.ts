@@ -1,11 +1,10 @@
-import { getOrInsert } from '@millrace/base'
+import { getOrInsert, partitionKey } from '@millrace/base'
 import type { GroupConsumer, NewOffset, PartitionBatch, TopicPartition } from '@millrace/client'
 import { trackOverlappingCommit } from '../overlapping-commits.ts'
 import type { Session } from '../session.ts'
 import type { Offsets, TopicOffsets } from '../types.ts'
 import { parseCommit } from './arguments.ts'
 import { isRebalanceError } from './failures.ts'
-import { partitionKey } from './partition-controls.ts'
 import type { ConsumerRunConfig } from './types.ts'
 
 /** From this lag on, a partition is catching up. */

@@ -1,3 +1,4 @@
+import { partitionKey } from '@millrace/base'
 import type { GroupConsumer, NewOffset, TopicPartition } from '@millrace/client'
 import type { Seek } from './arguments.ts'
 import type { TopicSelection } from './types.ts'
@@ -88,8 +89,4 @@ export class PartitionControls {
       if (this.assigned === assigned) fail(error)
     }
   }
-}
-
-export function partitionKey({ topic, partition }: TopicPartition): string {
-  return `${topic}/${partition}`
 }

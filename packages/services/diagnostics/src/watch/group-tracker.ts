@@ -1,4 +1,4 @@
-import { sum } from '@millrace/base'
+import { partitionKey, sum } from '@millrace/base'
 import type { CommittedOffset, FirstRecord, GroupListing, ShareOffset } from '@millrace/client'
 import type { WaitingRetries } from '@millrace/client/internal'
 import type { GroupFacts, Position, Timeouts } from '../judge/groups.ts'
@@ -213,10 +213,6 @@ function since(knownMs: number | null, atMs: number): number {
 
 function hasPartition({ ends, metadata }: TopicTracker, partition: number): boolean {
   return partition < ends.length || partition < metadata.partitions.length
-}
-
-function partitionKey({ topic, partition }: Pick<Position, 'topic' | 'partition'>): string {
-  return `${topic}/${partition}`
 }
 
 const TYPES = ['classic', 'consumer', 'share', 'streams'] as const

@@ -1,4 +1,4 @@
-import { ErrorCode, OFFSETS_TOPIC } from '@millrace/base'
+import { ErrorCode, OFFSETS_TOPIC, partitionKey } from '@millrace/base'
 import {
   type Client,
   type CommittedOffset,
@@ -207,7 +207,3 @@ function nextCopy(
 }
 
 type PartitionId = Pick<NewOffset, 'topic' | 'partition'>
-
-function partitionKey({ topic, partition }: PartitionId): string {
-  return `${topic}/${partition}`
-}

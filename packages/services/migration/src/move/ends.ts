@@ -1,4 +1,4 @@
-import { ZERO_UUID } from '@millrace/base'
+import { partitionName, ZERO_UUID } from '@millrace/base'
 import type { Client, TopicMetadata, TopicPartition } from '@millrace/client'
 import { deniedTopics } from '../authorization.ts'
 import { readClusterId, otherCluster } from './identity.ts'
@@ -86,6 +86,6 @@ export function sourcePartition({ topic, partition }: MovedPartition): TopicPart
   return { topic: topic.source, partition }
 }
 
-export function partitionName({ topic, partition }: MovedPartition): string {
-  return `${topic.name}-${partition}`
+export function movedPartitionName({ topic, partition }: MovedPartition): string {
+  return partitionName({ topic: topic.name, partition })
 }

@@ -2,7 +2,7 @@ import { setTimeout } from 'node:timers/promises'
 import { AuthorizationError, type Client, type NewOffset } from '@millrace/client'
 import { outcomes } from '../clusters.ts'
 import { GROUPS_WITH_OFFSETS, hasHadMembers, TargetOffsets, findShareGroups, unlistedGroups } from '../follow/groups.ts'
-import { readEnds, type MovedPartition, partitionName, targetPartition, type PartitionEnds } from './ends.ts'
+import { readEnds, type MovedPartition, movedPartitionName, targetPartition, type PartitionEnds } from './ends.ts'
 import type { MovedTopic } from './moved-topics.ts'
 import { returningId, copyRecordsBack } from './copy-back.ts'
 import { QUIET_MS, PartitionReaders, type Sleep } from './partition-readers.ts'
@@ -99,9 +99,9 @@ class Failback implements FailbackResult {
   }
 
   private report(ends: PartitionEnds, problem: string): void {
-    this.stuck.add(partitionName(ends))
+    this.stuck.add(movedPartitionName(ends))
     this.incomplete.add(ends.topic.name)
-    this.problems.push(`${partitionName(ends)}: ${problem}`)
+    this.problems.push(`${movedPartitionName(ends)}: ${problem}`)
   }
 
   private async continueSource(ends: PartitionEnds): Promise<void> {
@@ -112,14 +112,14 @@ class Failback implements FailbackResult {
     if (ends.isOnlyHere && to > 0) throw new Error('the source does not have this partition: add it there')
     let common = Math.min(from, to)
     await this.checkCommon(ends, { from, to })
-    this.common.set(partitionName(ends), common)
+    this.common.set(movedPartitionName(ends), common)
     if (from >= to) return
     if (!topic.isPromoted) throw new Error(`the source has lost ${to - from} records that were copied`)
     if ((await readers.own(ends).recordAt(from)) === 'deleted')
       throw new Error(`the source ends at offset ${from} and not at ${to}, because the record there was deleted here`)
     for await (const records of copyRecordsBack(source, { topic, partition, own: readers.own(ends), from, to })) {
       common += records
-      this.common.set(partitionName(ends), common)
+      this.common.set(movedPartitionName(ends), common)
       this.records += records
       onRecords(records)
     }

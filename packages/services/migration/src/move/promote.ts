@@ -8,7 +8,7 @@ import { copySettings } from '../follow/settings.ts'
 import {
   type Ends,
   readEnds,
-  partitionName,
+  movedPartitionName,
   targetPartition,
   type PartitionEnds,
   partitionsOf,
@@ -211,22 +211,24 @@ async function findBlockers({ source, target, topics }: Move, first: Ends, wait:
   const agree = await Promise.all(ends.map((now) => readers.agreeBefore(now, Math.min(now.own ?? 0, now.source ?? 0))))
   return ends.flatMap((now, at) => {
     if (agree[at] === false)
-      return [`${partitionName(now)}: the source has other records than the copy: delete the copy, and start again`]
+      return [
+        `${movedPartitionName(now)}: the source has other records than the copy: delete the copy, and start again`,
+      ]
     // After the promotion they would be here for ever.
     const hasDeleted = (ownStarts[at] ?? 0) < (starts[at] ?? 0)
     return hasDeleted
-      ? [`${partitionName(now)}: records that the source has deleted are still here; try again in a second`]
+      ? [`${movedPartitionName(now)}: records that the source has deleted are still here; try again in a second`]
       : []
   })
 }
 
 /** What has changed between two polls, or is missing. Without `stable`, transactions are not looked at. */
 function endProblems(before: Ends, after: Ends, stable: readonly (number | null)[] = []): readonly string[] {
-  const seen = new Map(before.ends.map((one) => [partitionName(one), one.source]))
+  const seen = new Map(before.ends.map((one) => [movedPartitionName(one), one.source]))
   const problems = after.ends.flatMap((now, at) =>
     partitionProblems(
       now,
-      seen.get(partitionName(now)) ?? null,
+      seen.get(movedPartitionName(now)) ?? null,
       now.isOnlyHere || stable.length === 0 ? now.source : (stable[at] ?? null),
     ),
   )
@@ -239,7 +241,7 @@ function orphanProblems({ orphans }: Ends): readonly string[] {
 
 function partitionProblems(now: PartitionEnds, before: number | null, stable: number | null): readonly string[] {
   const { source, own } = now
-  const name = partitionName(now)
+  const name = movedPartitionName(now)
   // Without the first poll nobody knows whether a producer still writes.
   if (source === null || before === null || stable === null) return [`${name} has no leader at the source`]
   if (own === null) return [`${name} has no leader here, or was not created yet`]

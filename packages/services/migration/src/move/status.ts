@@ -1,7 +1,7 @@
 import type { Client, GroupListing, MarkedOffset } from '@millrace/client'
 import { outcomes } from '../clusters.ts'
 import { copyableGroups, isOwn, readTargetOffsets, type TargetOffsets } from '../follow/groups.ts'
-import { readEnds, partitionName, findOrigins, type PartitionEnds } from './ends.ts'
+import { readEnds, movedPartitionName, findOrigins, type PartitionEnds } from './ends.ts'
 import { type MovedTopic, movedTopics } from './moved-topics.ts'
 
 /** How far the copy of a topic is. */
@@ -27,7 +27,7 @@ export async function moveProgress(source: Client | null, target: Client): Promi
 
 function lossAtSource(ends: PartitionEnds): readonly string[] {
   const lost = (ends.own ?? 0) - (ends.source ?? Infinity)
-  return lost > 0 ? [`${partitionName(ends)}: the source has lost ${lost} records that were copied`] : []
+  return lost > 0 ? [`${movedPartitionName(ends)}: the source has lost ${lost} records that were copied`] : []
 }
 
 function countMissing(ends: readonly PartitionEnds[] | undefined): number | null {

@@ -1,11 +1,5 @@
 import type { Client } from '@millrace/client'
-import {
-  COPIES_TOPIC,
-  type FinalLog,
-  partitionName,
-  type TopicPartition,
-  TRANSFERS_TOPIC,
-} from '@millrace/history-checker'
+import { COPIES_TOPIC, type FinalLog, logName, type TopicPartition, TRANSFERS_TOPIC } from '@millrace/history-checker'
 import { readCommittedOffsets } from './committed-offsets.ts'
 import { COPIERS } from './copier.ts'
 import { ReadRanges } from './read-ranges.ts'
@@ -72,7 +66,7 @@ async function readWrites(context: ClientContext, client: Client): Promise<void>
     )
     partitions.forEach((topicPartition, at) => {
       const answer = starts[at] ?? null
-      if (answer === null) throw new Error(`${partitionName(topicPartition)} has no leader`)
+      if (answer === null) throw new Error(`${logName(topicPartition)} has no leader`)
       const times = { invokedUs, endedUs: recorder.nowUs() }
       recorder.add({
         ...topicPartition,
@@ -91,9 +85,9 @@ async function readWrites(context: ClientContext, client: Client): Promise<void>
   try {
     await Promise.all(
       partitions.map((topicPartition) =>
-        retry(context, partitionName(topicPartition), async () => {
+        retry(context, logName(topicPartition), async () => {
           const read = await readToEnd(context, client, { partitions: [topicPartition], ranges, committedOnly: false })
-          const end = ends.get(partitionName(topicPartition)) ?? 0
+          const end = ends.get(logName(topicPartition)) ?? 0
           if (read < end) throw new Error(`it ends at offset ${read}, but records up to ${end} were acknowledged`)
         }),
       ),
@@ -109,7 +103,7 @@ function acknowledgedEnds({ recorder }: ClientContext): ReadonlyMap<string, numb
   for (const operation of recorder.history) {
     const { kind, acks, outcome, values } = operation
     if (kind !== 'send' || acks !== -1 || outcome !== 'ok') continue
-    const name = partitionName(operation)
+    const name = logName(operation)
     ends.set(name, Math.max(ends.get(name) ?? 0, (values.at(-1)?.offset ?? -1) + 1))
   }
   return ends
@@ -127,7 +121,7 @@ async function readLedger(context: ClientContext, client: Client): Promise<void>
   const partitions = allPartitions(TRANSFERS_TOPIC, COPIES_TOPIC)
   const logs = await Promise.all(
     partitions.map((topicPartition) =>
-      retry(context, partitionName(topicPartition), () => readCommittedLog(context, client, topicPartition)),
+      retry(context, logName(topicPartition), () => readCommittedLog(context, client, topicPartition)),
     ),
   )
   const offsets = await retry(context, 'the offsets of the copiers', () =>

@@ -1,4 +1,4 @@
-import { partitionName, type TopicPartition } from '@millrace/history-checker'
+import { logName, type TopicPartition } from '@millrace/history-checker'
 import type { NamedValue } from './values.ts'
 
 /** Consecutive records of a partition that a client has read. */
@@ -28,12 +28,12 @@ export class ReadRanges {
 
   /** The offset after the last record that was read. */
   position(topicPartition: TopicPartition): number | null {
-    return this.positions.get(partitionName(topicPartition)) ?? null
+    return this.positions.get(logName(topicPartition)) ?? null
   }
 
   /** The client resumes at another offset, or at an unknown one. */
   moved(topicPartition: TopicPartition, to: number | null = null): void {
-    const name = partitionName(topicPartition)
+    const name = logName(topicPartition)
     this.close(name)
     if (to === null) this.positions.delete(name)
     else this.positions.set(name, to)
@@ -43,7 +43,7 @@ export class ReadRanges {
   add({ topic, partition }: TopicPartition, values: readonly NamedValue[]): void {
     const nowUs = this.nowUs()
     for (const [name, { invokedUs }] of this.open) if (nowUs - invokedUs > MAX_RANGE_US) this.close(name)
-    const name = partitionName({ topic, partition })
+    const name = logName({ topic, partition })
     const next = (values.at(-1)?.offset ?? -1) + 1
     const range = this.open.get(name)
     if (range === undefined) {

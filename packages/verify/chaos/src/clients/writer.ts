@@ -1,5 +1,5 @@
 import { type Producer, SendAllError, type SendError } from '@millrace/client'
-import { partitionName, type Operation, type TopicPartition } from '@millrace/history-checker'
+import { logName, type Operation, type TopicPartition } from '@millrace/history-checker'
 import { CLOSE, pause, type ClientContext, untilStopped } from './client-context.ts'
 import { allPartitions } from './topics.ts'
 import { encodeValue, LARGE_PADDING, MAX_PADDING } from './values.ts'
@@ -46,7 +46,7 @@ async function writeBatch(context: ClientContext, producer: Producer, batch: Bat
   const { recorder, names, draw, name } = context
   const { topic, partition, acks, isLarge } = batch
   const client = `${name}/${partition}`
-  const values = recorder.values.next(`${name}/${partitionName(batch)}`, draw.between(1, MAX_RECORDS))
+  const values = recorder.values.next(`${name}/${logName(batch)}`, draw.between(1, MAX_RECORDS))
   const copies = acks === -1 ? {} : { copies: MAX_COPIES }
   const operation = recorder.begin({ client, kind: 'send', topic, partition, acks, ...copies, values })
   const records = values.map(({ value }, at) => ({

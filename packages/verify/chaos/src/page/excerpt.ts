@@ -1,4 +1,4 @@
-import { partitionName, type Operation, describeDetails } from '@millrace/history-checker'
+import { logName, type Operation, describeDetails } from '@millrace/history-checker'
 import type { ChaosReport } from '../types.ts'
 
 const S = 1_000_000
@@ -71,12 +71,12 @@ function findNearby(history: readonly Operation[], violations: ChaosReport['viol
 /** Selects the conflicting operations, then those on the same partition, then the nearest in time. Sorted by start time. */
 function nearest(near: readonly Operation[], own: readonly Operation[], max: number): readonly Operation[] {
   const times = own.flatMap(operationTimes)
-  const partitions = new Set(own.map(partitionName))
+  const partitions = new Set(own.map(logName))
   const distance = (one: Operation): number =>
     Math.min(...operationTimes(one).flatMap((time) => times.map((other) => Math.abs(time - other))))
   const ranked = near
     .filter((one) => !own.includes(one))
-    .map((one) => ({ one, rank: distance(one) + (partitions.has(partitionName(one)) ? 0 : 10 * S) }))
+    .map((one) => ({ one, rank: distance(one) + (partitions.has(logName(one)) ? 0 : 10 * S) }))
     .sort((a, b) => a.rank - b.rank)
   const chosen = [...own, ...ranked.slice(0, Math.max(0, max - own.length)).map(({ one }) => one)]
   return chosen.sort((a, b) => a.invokedUs - b.invokedUs)
@@ -98,7 +98,7 @@ function toRow(operation: Operation): Row {
   const { client, kind, outcome, invokedUs, endedUs } = operation
   const to = Number.isFinite(endedUs) ? endedUs / S : null
   const details = describeDetails(operation)
-  return { client, kind, outcome, partition: partitionName(operation), from: invokedUs / S, to, details }
+  return { client, kind, outcome, partition: logName(operation), from: invokedUs / S, to, details }
 }
 
 function operationTimes({ invokedUs, endedUs }: Operation): readonly number[] {

@@ -6,6 +6,7 @@ import {
   createImage,
   decodeBatch,
   type ImageChanges,
+  partitionIdKey,
   type PartitionImage,
 } from '@millrace/metadata'
 import { assertInvariant } from './assert-invariant.ts'
@@ -56,7 +57,8 @@ export class MetadataChecks {
     for (const topic of changes.deletedTopics) {
       this.reused.add(topic.name)
       deleted.push(topic.id)
-      for (const { partition } of topic.partitions) this.partitions.set(partitionKey(topic.id, partition), index, null)
+      for (const { partition } of topic.partitions)
+        this.partitions.set(partitionIdKey({ topicId: topic.id, partition }), index, null)
     }
     const partitions = changes.partitions.map(
       (one) => this.image.partition(one.topicId, one.partition) as PartitionImage,
@@ -94,14 +96,14 @@ export class MetadataChecks {
   }
 
   private takePartition(index: number, now: PartitionImage): void {
-    const key = partitionKey(now.topicId, now.partition)
+    const key = partitionIdKey(now)
     const old = this.partitions.asOf(key, index) ?? null
     // Only its log start or the head of its remote tier has changed.
     const { topicId, partition } = now
     const hasHead = this.image.tierHead(topicId, partition) !== null || this.image.deletedEnd(topicId, partition) > 0
     if (hasHead && isDeepStrictEqual(now, old)) return
     this.partitions.set(key, index, now)
-    const name = (): string => partitionName(now)
+    const name = (): string => describePartition(now)
     this.checkIsrActive(now)
     this.checkLeaderHasSpace(now)
     const { replicas, isr, elr, leader } = now
@@ -133,7 +135,7 @@ export class MetadataChecks {
         broker === undefined || (!broker.fenced && !broker.shuttingDown),
         'IsrIsActive',
         () =>
-          `broker ${id} is ${broker?.fenced === true ? 'fenced' : 'shutting down'}, but still in the ISR of ${partitionName(partition)}`,
+          `broker ${id} is ${broker?.fenced === true ? 'fenced' : 'shutting down'}, but still in the ISR of ${describePartition(partition)}`,
       )
     }
   }
@@ -146,7 +148,7 @@ export class MetadataChecks {
       leader === -1 || hasSpace(leader) || !isr.some(hasSpace),
       'LeaderHasRoom',
       () =>
-        `broker ${leader} leads although its disk is full and another in-sync replica has free space: ${partitionName({ ...partition, leader, isr, replicas, directories })}`,
+        `broker ${leader} leads although its disk is full and another in-sync replica has free space: ${describePartition({ ...partition, leader, isr, replicas, directories })}`,
     )
   }
 
@@ -171,7 +173,7 @@ export class MetadataChecks {
       for (const { topicId, partition } of change.partitions) this.checkPartition(name, image, topicId, partition)
       for (const topicId of change.deleted)
         assertInvariant(
-          !image.topics.has(topicId) || Boolean(this.partitions.asOf(partitionKey(topicId, 0), index)),
+          !image.topics.has(topicId) || Boolean(this.partitions.asOf(partitionIdKey({ topicId, partition: 0 }), index)),
           'ImageIsCommitted',
           () => `${name} still has the deleted topic ${topicId}`,
         )
@@ -181,7 +183,7 @@ export class MetadataChecks {
 
   private checkPartition(name: string, image: ClusterImage, topicId: Uuid, partition: number): void {
     const has = image.partition(topicId, partition)
-    const due = this.partitions.asOf(partitionKey(topicId, partition), image.index) ?? null
+    const due = this.partitions.asOf(partitionIdKey({ topicId, partition }), image.index) ?? null
     const same = has === null || due === null ? has === due : partitionText(has) === partitionText(due)
     assertInvariant(
       same,
@@ -214,11 +216,7 @@ export class MetadataChecks {
   }
 }
 
-export function partitionKey(topicId: Uuid, partition: number): string {
-  return `${topicId}-${partition}`
-}
-
-function partitionName(partition: PartitionImage): string {
+function describePartition(partition: PartitionImage): string {
   return `${partition.topic}-${partition.partition}: ${partitionText(partition)}`
 }
 

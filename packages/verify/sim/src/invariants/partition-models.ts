@@ -1,7 +1,7 @@
-import { type PartitionImage, topicIncarnation } from '@millrace/metadata'
+import { partitionIdKey, type PartitionImage, topicIncarnation } from '@millrace/metadata'
 import { assertInvariant } from './assert-invariant.ts'
 import type { EndedTransaction } from './coordinated-transactions.ts'
-import { type MetadataChecks, partitionKey } from './metadata-checks.ts'
+import type { MetadataChecks } from './metadata-checks.ts'
 import type { PartitionCheckDeps } from './partition-check-deps.ts'
 import { PartitionModel } from './partition-model.ts'
 
@@ -80,6 +80,6 @@ export class PartitionModels {
   }
 
   private keyOf({ topicId, partition }: PartitionId, incarnation?: number): string {
-    return `${partitionKey(topicId, partition)}/${incarnation ?? topicIncarnation(this.metadata.image, topicId)}`
+    return `${partitionIdKey({ topicId, partition })}/${incarnation ?? topicIncarnation(this.metadata.image, topicId)}`
   }
 }

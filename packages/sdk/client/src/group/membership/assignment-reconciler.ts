@@ -1,4 +1,5 @@
-import { partitionName, type TopicPartition } from '../../records/topic-partition.ts'
+import { partitionKey } from '@millrace/base'
+import type { TopicPartition } from '../../records/topic-partition.ts'
 import type { RebalanceEvent } from '../../telemetry/telemetry.ts'
 
 /** An assignment change, without the member's identity. */
@@ -56,7 +57,7 @@ export class AssignmentReconciler {
   }
 
   setTarget(partitions: readonly TopicPartition[]): void {
-    this.target = new Map(partitions.map((one) => [partitionName(one), one]))
+    this.target = new Map(partitions.map((one) => [partitionKey(one), one]))
     this.hasNewTarget = true
     if (!this.running) void this.run()
   }
@@ -102,18 +103,18 @@ export class AssignmentReconciler {
     const { losses } = this
     this.hasNewTarget = false
     const { listener, onStep, onRebalance } = this.deps
-    const revoked = this.owned.filter((one) => !this.target.has(partitionName(one)))
+    const revoked = this.owned.filter((one) => !this.target.has(partitionKey(one)))
     if (revoked.length > 0) {
       await listener.onPartitionsRevoked(revoked)
       if (losses !== this.losses) return true
-      for (const one of revoked) this.held.delete(partitionName(one))
+      for (const one of revoked) this.held.delete(partitionKey(one))
       onRebalance({ assigned: [], revoked, reason: 'rebalance' })
       onStep('revoked')
       return true
     }
-    const assigned = [...this.target.values()].filter((one) => !this.held.has(partitionName(one)))
+    const assigned = [...this.target.values()].filter((one) => !this.held.has(partitionKey(one)))
     if (assigned.length > 0) {
-      for (const one of assigned) this.held.set(partitionName(one), one)
+      for (const one of assigned) this.held.set(partitionKey(one), one)
       await listener.onPartitionsAssigned(assigned)
       if (losses === this.losses) onRebalance({ assigned, revoked: [], reason: 'rebalance' })
       return true

@@ -1,4 +1,5 @@
-import { partitionName, type TopicPartition } from '../../records/topic-partition.ts'
+import { partitionKey } from '@millrace/base'
+import type { TopicPartition } from '../../records/topic-partition.ts'
 import type { Subscription } from './subscription-messages.ts'
 
 export interface AssignorMember extends Subscription {
@@ -59,7 +60,7 @@ function assignCooperatively(
   for (const [memberId, partitions] of assignments)
     assignments.set(
       memberId,
-      partitions.filter((partition) => (owners.get(partitionName(partition)) ?? memberId) === memberId),
+      partitions.filter((partition) => (owners.get(partitionKey(partition)) ?? memberId) === memberId),
     )
   return assignments
 }
@@ -80,7 +81,7 @@ function assignSticky(
   for (const [topic, own] of subscribers) {
     const readers = new Set(own.map(({ memberId }) => memberId))
     for (const partition of partitionsOf(topic)) {
-      const owner = owners.get(partitionName({ topic, partition }))
+      const owner = owners.get(partitionKey({ topic, partition }))
       if (owner === undefined || !readers.has(owner)) free.push({ topic, partition })
       else assignments.get(owner)?.push({ topic, partition })
     }
@@ -126,7 +127,7 @@ function moveOne(assignments: Assignments, candidatesOf: (partition: TopicPartit
 function currentOwners(members: readonly AssignorMember[]): ReadonlyMap<string, string> {
   const owners = new Map<string, string>()
   for (const { memberId, owned } of sortMembers(members).toSorted((a, b) => a.generation - b.generation))
-    for (const partition of owned) owners.set(partitionName(partition), memberId)
+    for (const partition of owned) owners.set(partitionKey(partition), memberId)
   return owners
 }
 

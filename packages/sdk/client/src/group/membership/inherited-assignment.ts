@@ -1,7 +1,8 @@
+import { partitionKey } from '@millrace/base'
 import { DescribeGroupsApi } from '@millrace/protocol'
 import { checkResponse } from '../../cluster/check-response.ts'
 import type { Connection } from '../../cluster/connection.ts'
-import { partitionName, type TopicPartition } from '../../records/topic-partition.ts'
+import type { TopicPartition } from '../../records/topic-partition.ts'
 import type { MembershipDeps } from './membership.ts'
 import { decodeAssignment, decodeSubscription } from './subscription-messages.ts'
 
@@ -25,10 +26,10 @@ export async function isAssignmentOutdated(
     const query = (connection: Connection): Promise<readonly DescribedMember[]> => stableMembers(connection, group)
     const members = await coordinators.queryOne(group, query, cluster.retryPolicy(signal))
     const subscribed = [...new Set(members.flatMap((member) => member.topics))]
-    const covered = new Set(members.flatMap(({ partitions }) => partitions.map(partitionName)))
+    const covered = new Set(members.flatMap(({ partitions }) => partitions.map(partitionKey)))
     await cluster.update(subscribed)
     return subscribed.some((topic) =>
-      cluster.cachedTopic(topic)?.partitions.some(({ partition }) => !covered.has(partitionName({ topic, partition }))),
+      cluster.cachedTopic(topic)?.partitions.some(({ partition }) => !covered.has(partitionKey({ topic, partition }))),
     )
   } catch {
     return true

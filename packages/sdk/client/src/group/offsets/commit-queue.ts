@@ -1,4 +1,5 @@
-import { partitionName, type TopicPartition } from '../../records/topic-partition.ts'
+import { partitionKey } from '@millrace/base'
+import type { TopicPartition } from '../../records/topic-partition.ts'
 
 /** A broker handles the requests of a connection one by one, so more would only delay the heartbeats behind them. */
 const MAX_IN_FLIGHT = 5
@@ -35,7 +36,7 @@ export class CommitQueue<Commit> {
       return this.add(partitions, commits, () => this.send(commits))
     }
     last.commits.push(commit)
-    for (const partition of partitions) last.partitions.add(partitionName(partition))
+    for (const partition of partitions) last.partitions.add(partitionKey(partition))
   }
 
   /** Gives a request that cannot be merged its place in the order, and settles as it does. */
@@ -44,7 +45,7 @@ export class CommitQueue<Commit> {
   }
 
   private add(partitions: readonly TopicPartition[], commits: Commit[] | null, send: () => Promise<void>): void {
-    this.waiting.push({ partitions: new Set(partitions.map(partitionName)), commits, send })
+    this.waiting.push({ partitions: new Set(partitions.map(partitionKey)), commits, send })
     void Promise.resolve().then(() => this.dispatch())
   }
 

@@ -1,10 +1,9 @@
-import { ErrorCode, isRetriable, ZERO_UUID } from '@millrace/base'
+import { ErrorCode, isRetriable, partitionKey, ZERO_UUID } from '@millrace/base'
 import { type ErrorFields, responseError } from '../../cluster/check-response.ts'
 import type { NewOffset } from '../../cluster/committed-offsets.ts'
 import { type OwnedPartition, UNKNOWN_OFFSET, UNKNOWN_TOPIC_ERRORS } from '../../consumer/cursor.ts'
 import { reactionTo } from '../../error-reactions.ts'
 import { KafkaError } from '../../errors.ts'
-import { partitionName } from '../../records/topic-partition.ts'
 import { type ClientWorld, sleep } from '../../world.ts'
 import type { Member } from '../membership/member.ts'
 import { CommitQueue } from './commit-queue.ts'
@@ -209,7 +208,7 @@ export class Committer {
     let mustRetry = false
     let failure: KafkaError | null = null
     for (const pending of own) {
-      const name = partitionName(pending)
+      const name = partitionKey(pending)
       const result = refused.get(name)
       if (result === undefined) commit.done.add(name)
       // The offset of an unknown topic stays uncommitted, in case the topic still exists.
@@ -244,7 +243,7 @@ function mergeOffsets(open: OpenCommits): ReadonlyMap<string, UncommittedOffset>
   for (const commit of open.keys()) {
     let own: readonly UncommittedOffset[] = []
     try {
-      own = commit.derive().filter((pending) => !commit.done.has(partitionName(pending)) && isAllowed(pending))
+      own = commit.derive().filter((pending) => !commit.done.has(partitionKey(pending)) && isAllowed(pending))
       if (own.length === 0) commit.resolve()
     } catch (error) {
       if (open.size === 1) throw error
@@ -255,7 +254,7 @@ function mergeOffsets(open: OpenCommits): ReadonlyMap<string, UncommittedOffset>
     for (const pending of own) {
       // It stays unknown until the response, so a later call that returns to the committed offset is not skipped.
       pending.owner.committed = UNKNOWN_OFFSET
-      merged.set(partitionName(pending), pending)
+      merged.set(partitionKey(pending), pending)
     }
   }
   return merged

@@ -1,4 +1,4 @@
-import { ErrorCode, ZERO_UUID } from '@millrace/base'
+import { ErrorCode, partitionKey, ZERO_UUID } from '@millrace/base'
 import { OffsetCommitApi } from '@millrace/protocol'
 import { checkResponse, type ErrorFields, responseError } from '../../cluster/check-response.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
@@ -14,7 +14,6 @@ import {
 import type { Connection } from '../../cluster/connection.ts'
 import { COORDINATOR_ERRORS, type Coordinators } from '../../cluster/coordinators.ts'
 import { KafkaError } from '../../errors.ts'
-import { partitionName } from '../../records/topic-partition.ts'
 import { needing } from '../../security/authorization-error.ts'
 
 /** An offset in a specific topic. */
@@ -55,12 +54,12 @@ export class GroupOffsets {
     const what = (key: string): string => `offset of group ${groupId} for ${key}`
     const responses = new Map<string, CommittedOffset | KafkaError>(
       found.map(({ result, ...offset }) => {
-        const name = partitionName(offset)
+        const name = partitionKey(offset)
         return [name, result.errorCode === ErrorCode.NONE ? offset : needing('read', responseError(result, what(name)))]
       }),
     )
     for (const topicPartition of partitions)
-      if (!responses.has(partitionName(topicPartition))) checkResponse(undefined, what(partitionName(topicPartition)))
+      if (!responses.has(partitionKey(topicPartition))) checkResponse(undefined, what(partitionKey(topicPartition)))
     return responses
   }
 
@@ -121,8 +120,8 @@ export class GroupOffsets {
     if (connection.version(api) <= OffsetCommitByNameApi.versions[1])
       for (const offset of offsets)
         if (this.cluster.isRecreated(offset))
-          refused.set(partitionName(offset), { errorCode: ErrorCode.UNKNOWN_TOPIC_ID })
-    const own = refused.size === 0 ? offsets : offsets.filter((offset) => !refused.has(partitionName(offset)))
+          refused.set(partitionKey(offset), { errorCode: ErrorCode.UNKNOWN_TOPIC_ID })
+    const own = refused.size === 0 ? offsets : offsets.filter((offset) => !refused.has(partitionKey(offset)))
     if (own.length === 0) return refused
     const names = new Map(own.map(({ topicId, topic }) => [topicId, topic]))
     const response = await connection.send(api, commitRequest(this.groupId, member(), own)).catch((error: unknown) => {
@@ -134,7 +133,7 @@ export class GroupOffsets {
         const { partitionIndex, errorCode } = result
         if (COORDINATOR_ERRORS.has(errorCode)) checkResponse(result, `commit of group ${this.groupId}`)
         const topic = name === '' ? (names.get(topicId) ?? '') : name
-        if (errorCode !== ErrorCode.NONE) refused.set(partitionName({ topic, partition: partitionIndex }), result)
+        if (errorCode !== ErrorCode.NONE) refused.set(partitionKey({ topic, partition: partitionIndex }), result)
       }
     return refused
   }

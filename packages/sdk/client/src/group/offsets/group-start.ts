@@ -1,4 +1,4 @@
-import { isRetryTopic, ZERO_UUID } from '@millrace/base'
+import { isRetryTopic, partitionKey, ZERO_UUID } from '@millrace/base'
 import { crc32c } from '@millrace/records'
 import { areOfDifferentTopics, type Cluster } from '../../cluster/cluster.ts'
 import type { CommittedOffset, IdentifiedPartition } from '../../cluster/committed-offsets.ts'
@@ -6,7 +6,6 @@ import type { StartPosition } from '../../cluster/list-offsets.ts'
 import type { OwnedPartition } from '../../consumer/cursor.ts'
 import { forTopic } from '../../consumer/fetch-requests.ts'
 import { KafkaError } from '../../errors.ts'
-import { partitionName } from '../../records/topic-partition.ts'
 import { withRetries } from '../../retry.ts'
 import type { GroupSettings } from '../options.ts'
 import type { GroupOffsets } from './group-offsets.ts'
@@ -67,7 +66,7 @@ export class GroupStart {
     if (partitions.length === 0) return
     const committed = await this.offsets.fetch(partitions, { requireStable: false })
     for (const topicPartition of partitions) {
-      const response = committed.get(partitionName(topicPartition)) as CommittedOffset | KafkaError
+      const response = committed.get(partitionKey(topicPartition)) as CommittedOffset | KafkaError
       if (!(response instanceof KafkaError)) this.readMark(topicPartition, response)
     }
   }

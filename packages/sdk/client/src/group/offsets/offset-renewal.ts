@@ -1,9 +1,9 @@
+import { partitionKey } from '@millrace/base'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { OffsetWrites } from '../../cluster/offset-writes.ts'
 import type { OwnedPartition } from '../../consumer/cursor.ts'
 import type { FetchLoop } from '../../consumer/fetch-loop.ts'
 import { KafkaError } from '../../errors.ts'
-import { partitionName } from '../../records/topic-partition.ts'
 import { withDeadline } from '../../retry.ts'
 import { sleep } from '../../world.ts'
 import type { Member } from '../membership/member.ts'
@@ -69,7 +69,7 @@ export class OffsetRenewal {
     await OffsetWrites.of(cluster.world).renewing(group, async ({ claim, unanswered }) => {
       const responses = await offsets.fetch(due)
       const stored = due.flatMap((target) => {
-        const found = responses.get(partitionName(target))
+        const found = responses.get(partitionKey(target))
         if (found === undefined || found instanceof KafkaError || found.offset < 0) return []
         return {
           ...target,

@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, partitionKey } from '@millrace/base'
 import {
   AddOffsetsToTxnApi,
   AddPartitionsToTxnApi,
@@ -19,7 +19,7 @@ import { OffsetWrites } from '../../cluster/offset-writes.ts'
 import { isRetriableCode } from '../../error-reactions.ts'
 import { KafkaError, type TimeoutError, TransactionTimeoutError } from '../../errors.ts'
 import type { ProducerEpoch } from '../../records/batch-writer.ts'
-import { byTopic, partitionName, type TopicPartition } from '../../records/topic-partition.ts'
+import { byTopic, type TopicPartition } from '../../records/topic-partition.ts'
 import type { RetryPolicy } from '../../retry.ts'
 import { DENIAL_CODES } from '../../security/authorization-error.ts'
 import type { ProducerIds } from '../idempotence.ts'
@@ -268,7 +268,7 @@ export class TransactionalId implements ProducerIds {
   }
 
   private async addPartitions(partitions: readonly TopicPartition[]): Promise<void> {
-    const missing = partitions.filter((one) => !this.added.has(partitionName(one)))
+    const missing = partitions.filter((one) => !this.added.has(partitionKey(one)))
     if (missing.length === 0) return
     const request = {
       transactions: [],
@@ -286,7 +286,7 @@ export class TransactionalId implements ProducerIds {
       const failed = errors.filter(({ errorCode }) => errorCode !== ErrorCode.OPERATION_NOT_ATTEMPTED)
       for (const one of failed) checkResponse(one, `${this.name}: topic ${one.name} partition ${one.partitionIndex}`)
     })
-    for (const one of missing) this.added.add(partitionName(one))
+    for (const one of missing) this.added.add(partitionKey(one))
   }
 
   private async sendOffsets(committed: TransactionOffsets): Promise<void> {

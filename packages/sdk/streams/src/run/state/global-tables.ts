@@ -1,6 +1,6 @@
 import { EventEmitter, once } from 'node:events'
 import { join } from 'node:path'
-import { ErrorCode, isRetriable, undeleteCount } from '@millrace/base'
+import { ErrorCode, isRetriable, partitionKey, undeleteCount } from '@millrace/base'
 import { type ConsumedRecord, KafkaError } from '@millrace/client'
 import { preparation } from '../../task/source.ts'
 import type { Store } from '../../task/store.ts'
@@ -142,7 +142,7 @@ export class GlobalTables {
     await this.apply(readMerged(this.deps, backlogs, signal), startedAt)
     const offsets = { ...this.state.position.offsets }
     for (const { assignment, end } of backlogs) {
-      const name = partitionName(assignment)
+      const name = partitionKey(assignment)
       offsets[name + COMPARED] = end
       // A partition can end with transaction markers, which the table does not lack.
       if (end > (offsets[name] ?? end)) offsets[name] = end
@@ -160,7 +160,7 @@ export class GlobalTables {
     const { signal } = this.restarting
     if (signal.aborted) return
     const assign = backlogs.map(({ assignment }) => {
-      const offset = offsets[partitionName(assignment)]
+      const offset = offsets[partitionKey(assignment)]
       return offset === undefined ? assignment : { ...assignment, from: { offset } }
     })
     const timer = world.after(COMPARE_MS, () => this.restarting.abort())
@@ -195,10 +195,10 @@ export class GlobalTables {
       const topicPartitions = partitions.map((_, partition) => ({ topic, partition }))
       const earliest = await client.admin.partitionOffsets(topicPartitions, 'earliest', { signal })
       const ends = await client.admin.partitionOffsets(topicPartitions, 'last-stable', { signal })
-      await this.rewindIfGrown(topicPartitions.map(partitionName))
+      await this.rewindIfGrown(topicPartitions.map(partitionKey))
       const { offsets, changelogs, topicIds, completeAt } = state.position
       const isUsable = topicPartitions.every((topicPartition, at) => {
-        const [offset, end] = [offsets[partitionName(topicPartition)], ends[at] ?? Infinity]
+        const [offset, end] = [offsets[partitionKey(topicPartition)], ends[at] ?? Infinity]
         // A new partition is read from the beginning.
         if (offset === undefined) return true
         return offset >= (earliest[at] ?? 0) && offset <= end && (offset === end || !isTooOld(completeAt, now))
@@ -225,7 +225,7 @@ export class GlobalTables {
       // It has no changelog, so a changelog position marks that the table was cleared completely.
       await state.write([], { changelogs: { [topic]: 0 }, topicIds: ids, restores })
       for (const [at, topicPartition] of topicPartitions.entries()) {
-        const offset = state.position.offsets[partitionName(topicPartition)] ?? earliest[at] ?? 0
+        const offset = state.position.offsets[partitionKey(topicPartition)] ?? earliest[at] ?? 0
         found.push({ assignment: { ...topicPartition, from: { offset } }, end: ends[at] ?? 0 })
       }
     }
@@ -257,7 +257,7 @@ export class GlobalTables {
       lastRecords.set(record.partition, record)
     }
     await this.state.write(this.task.commit().changes, {
-      offsets: Object.fromEntries(Array.from(lastRecords.values(), (last) => [partitionName(last), last.offset + 1])),
+      offsets: Object.fromEntries(Array.from(lastRecords.values(), (last) => [partitionKey(last), last.offset + 1])),
     })
     this.task.written()
   }
@@ -272,10 +272,6 @@ const REPLACED: ReadonlySet<number> = new Set([
 /** The tables keep their values until the topic exists again. */
 function isReplaced(error: unknown): boolean {
   return [error, (error as Error).cause].some((one) => one instanceof KafkaError && REPLACED.has(one.code))
-}
-
-function partitionName({ topic, partition }: { readonly topic: string; readonly partition: number }): string {
-  return `${topic}/${partition}`
 }
 
 /** Each worker needs its own copy. Workers on one machine take the first unused directory. */

@@ -1,6 +1,6 @@
 // Changes the replication factor of topics. A partition that is being reassigned has extra replicas for a while, so it counts with its target.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { authorizingTopic, countText, MillraceError, pluralize, sizeText, sum } from '@millrace/base'
+import { authorizingTopic, countText, MillraceError, partitionName, pluralize, sizeText, sum } from '@millrace/base'
 import {
   type Admin,
   findAuthorizationError,
@@ -9,7 +9,7 @@ import {
   type Reassignment,
   type TopicMetadata,
 } from '@millrace/client'
-import { type ClusterView, LONG_TIMEOUT, partitionName, plannedMove, viewCluster } from '../../cluster-view.ts'
+import { type ClusterView, LONG_TIMEOUT, plannedMove, viewCluster } from '../../cluster-view.ts'
 import { byLoad, Layout, type PartitionSlot } from '../../layout.ts'
 import { withMover } from '../../mover.ts'
 import type { PlannedMove } from '../../plan.ts'

@@ -1,4 +1,4 @@
-import { partitionName, type Operation } from '@millrace/history-checker'
+import { logName, type Operation } from '@millrace/history-checker'
 import { DAMAGED } from '../../workload/values.ts'
 
 interface Origin {
@@ -19,13 +19,11 @@ export function withoutDamage(history: readonly Operation[], damageWasDone: bool
     .filter(({ group }) => group === undefined)
     .map((operation) => {
       if (operation.kind !== 'poll') return operation
-      const reader = `${operation.client} ${partitionName(operation)}`
+      const reader = `${operation.client} ${logName(operation)}`
       const moved = astray.delete(reader) || operation.moved === true
       const bad = operation.values.findIndex(({ value, offset }) => {
         const origin = origins.get(value)
-        return (
-          value.startsWith(DAMAGED) || (origin !== undefined && isMisplaced(origin, partitionName(operation), offset))
-        )
+        return value.startsWith(DAMAGED) || (origin !== undefined && isMisplaced(origin, logName(operation), offset))
       })
       if (bad >= 0) astray.add(reader)
       const values = bad < 0 ? operation.values : operation.values.slice(0, bad)
@@ -38,7 +36,7 @@ function findOrigins(history: readonly Operation[]): ReadonlyMap<string, Origin>
   const origins = new Map<string, Origin>()
   for (const operation of history)
     if (operation.kind === 'send')
-      for (const { value, offset } of operation.values) origins.set(value, { log: partitionName(operation), offset })
+      for (const { value, offset } of operation.values) origins.set(value, { log: logName(operation), offset })
   return origins
 }
 

@@ -1,5 +1,5 @@
 import type { ReplicaInspection } from '@millrace/broker'
-import { partitionName } from '@millrace/history-checker'
+import { logName } from '@millrace/history-checker'
 import { inspectNode } from '@millrace/server'
 import type { SimNode } from '../cluster/sim-node.ts'
 import { COMPACTED_TOPIC } from '../../workload/compacted/compacted-topic.ts'
@@ -24,11 +24,11 @@ function logTasks(node: SimNode): readonly Task[] {
   return replicas().flatMap((replica) => {
     const isCompacted = replica.topic === COMPACTED_TOPIC
     if (!isCompacted && replica.topic !== EXPIRING_TOPIC) return []
-    const name = partitionName(replica)
+    const name = logName(replica)
     const end = replica.log.endOffset
     const isDone = (): boolean =>
       replicas().some(
-        (one) => partitionName(one) === name && (isCompacted ? one.log.inspection.cleanedEnd : one.log.logStart) >= end,
+        (one) => logName(one) === name && (isCompacted ? one.log.inspection.cleanedEnd : one.log.logStart) >= end,
       )
     const missing = `node ${node.id} has not ${isCompacted ? 'compacted' : 'deleted'} ${name} up to offset ${end}`
     return [{ missing, isDone }]
