@@ -1,4 +1,4 @@
-import { terminalText } from '@millrace/base'
+import { asBuffer, terminalText } from '@millrace/base'
 import type { ConsumedRecord } from '@millrace/client'
 import type { DecodedPart, DecodedRecord } from '@millrace/query'
 import { isUtf8 } from 'node:buffer'
@@ -9,10 +9,6 @@ const TAB = Buffer.from('\t')
 
 /** A string for UTF-8 text, and an object for other bytes, so that the two cannot be confused. */
 export type JsonData = string | { readonly base64: string } | null
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-}
 
 export function jsonData(bytes: Uint8Array | null): JsonData {
   if (bytes === null) return null

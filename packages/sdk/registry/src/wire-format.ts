@@ -1,3 +1,4 @@
+import { asBuffer } from '@millrace/base'
 import type { FormatContext } from '@millrace/client'
 import { SchemaError } from './errors.ts'
 
@@ -70,10 +71,6 @@ function readSchemaHeader({
   if (header[0] !== MAGIC_OF_GUID || header.length < GUID_PREFIX_BYTES) return null
   const key = header.toString('hex', 1, GUID_PREFIX_BYTES).replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
   return { key, indexes: header.subarray(GUID_PREFIX_BYTES) }
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
 /** The path to a message in its file, each step as an index among the messages of its level: `[2, 0]` is the first one inside the third. */

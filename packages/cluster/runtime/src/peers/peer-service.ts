@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url'
 import { loadPackageDefinition } from '@grpc/grpc-js'
 import type { ChannelOptions, MethodDefinition, ServiceClientConstructor, ServiceDefinition } from '@grpc/grpc-js'
 import { loadSync } from '@grpc/proto-loader'
-import { assert } from '@millrace/base'
+import { asBuffer, assert } from '@millrace/base'
 import type { Lane } from '@millrace/base'
 
 /** The max frame size, in both directions. */
@@ -79,10 +79,6 @@ function peerProtoPath(): string {
   const path = paths.find(existsSync)
   assert(path !== undefined, `peer.proto was not found at ${paths.join(' or ')}`)
   return path
-}
-
-function asBuffer(frame: Uint8Array): Buffer {
-  return Buffer.isBuffer(frame) ? frame : Buffer.from(frame.buffer, frame.byteOffset, frame.byteLength)
 }
 
 function asIs(bytes: Buffer): Uint8Array {

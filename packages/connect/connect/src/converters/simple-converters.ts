@@ -1,3 +1,4 @@
+import { asBuffer } from '@millrace/base'
 import type { Data } from '../record.ts'
 import { OPTIONAL_STRING, type Schema } from '../schema.ts'
 import { toText } from '../transforms/cast.ts'
@@ -114,8 +115,4 @@ const booleanConverter: Converter = {
     if (bytes.length !== 1) throw new DataError('Size of data received by BooleanConverter is not 1')
     return { schema: OPTIONAL_BOOLEAN, value: bytes[0] !== 0 }
   },
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 }

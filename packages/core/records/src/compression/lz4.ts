@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { asBuffer, ErrorCode } from '@millrace/base'
 import { compressSync, decompressFrameSync } from 'lz4-napi'
 import { InvalidBatch } from '../errors.ts'
 
@@ -115,10 +115,6 @@ function inflatedBlockBytes(bytes: Uint8Array, block: Block): number {
     size += match
   }
   return size
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 }
 
 function readUint32Le(bytes: Uint8Array, at: number): number {

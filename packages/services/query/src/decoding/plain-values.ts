@@ -1,3 +1,4 @@
+import { asBuffer } from '@millrace/base'
 import type { RecordValue } from '@millrace/registry'
 import { parseValue } from '@millrace/registry/internal'
 import { isUtf8 } from 'node:buffer'
@@ -29,8 +30,4 @@ export function parseJson(text: string): { readonly value: RecordValue } | { rea
   } catch (error) {
     return { problem: error instanceof RangeError ? 'it is nested too deeply' : (error as Error).message }
   }
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }

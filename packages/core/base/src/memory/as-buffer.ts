@@ -1,0 +1,12 @@
+/** Node's `Buffer` type. Pure packages compile without Node's types, so they see only a `Uint8Array`. */
+type NodeBuffer = typeof globalThis extends { Buffer: { isBuffer(value: unknown): value is infer B } } ? B : Uint8Array
+
+declare const Buffer: {
+  isBuffer(value: unknown): boolean
+  from(buffer: ArrayBufferLike, byteOffset: number, length: number): NodeBuffer
+}
+
+/** Returns the bytes as a `Buffer` that shares their memory. */
+export function asBuffer(bytes: Uint8Array): NodeBuffer {
+  return Buffer.isBuffer(bytes) ? (bytes as NodeBuffer) : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+}
