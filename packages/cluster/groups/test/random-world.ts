@@ -131,14 +131,14 @@ export class RandomWorld {
   /** Each request gets at most one response, from the shard that received it. */
   private ask<R>(what: string, request: (reply: Reply<R>) => GroupRequest, answered: (response: R) => void): void {
     const { harness } = this
-    const question = { what }
+    const pending = { what }
     const of = this.waiting
     let answers = 0
-    of.add(question)
+    of.add(pending)
     const outcome = harness.shard.handle(
       request((response) => {
         assert(++answers === 1, `${what} got two responses`)
-        of.delete(question)
+        of.delete(pending)
         this.answered++
         answered(response)
       }),

@@ -18,14 +18,14 @@ export class FakeGroups implements Groups {
   /** What this broker knows about every group. */
   group: GroupView | null = null
 
-  submit<R>(question: GroupCall<R>): () => void {
-    if (this.error === ErrorCode.NONE) this.asked.push(question.request((response) => question.completed(response)))
-    else question.failed(this.error)
+  submit<R>(call: GroupCall<R>): () => void {
+    if (this.error === ErrorCode.NONE) this.asked.push(call.request((response) => call.completed(response)))
+    else call.failed(this.error)
     return () => void this.dropped++
   }
 
-  submitInTransaction<R>(question: GroupCall<R>): () => void {
-    return this.submit(question)
+  submitInTransaction<R>(call: GroupCall<R>): () => void {
+    return this.submit(call)
   }
 
   isStarting(): boolean {

@@ -19,9 +19,9 @@ export class FakeTransactions implements Transactions {
     return false
   }
 
-  submit<R>(question: TransactionCall<R>): () => void {
-    if (this.error === ErrorCode.NONE) this.asked.push(question.request((response) => question.completed(response)))
-    else question.failed(this.error)
+  submit<R>(call: TransactionCall<R>): () => void {
+    if (this.error === ErrorCode.NONE) this.asked.push(call.request((response) => call.completed(response)))
+    else call.failed(this.error)
     return () => {}
   }
 

@@ -150,9 +150,9 @@ test('the coordinator learns how much it would keep of a member before it takes 
   const { client, groups } = groupHarness()
   const kept: (number | undefined)[] = []
   const ask = groups.submit.bind(groups)
-  groups.submit = (question) => {
-    kept.push(question.retainedBytes)
-    return ask(question)
+  groups.submit = (call) => {
+    kept.push(call.retainedBytes)
+    return ask(call)
   }
   const member = { groupId: 'g', memberId: 'm', groupInstanceId: null, protocolType: 'consumer' }
   const protocols = [{ name: 'range', metadata: new Uint8Array(1000) }]

@@ -10,8 +10,8 @@ export const AskedPartition = proto('AskedPartition', {
 })
 
 /** Broker → leader, on its own connection (`Hello.purpose` is `offsets`): requests the start and end offsets of these partitions. */
-export const OffsetsQuestion = proto('OffsetsQuestion', { partitions: repeated(1, AskedPartition) })
-export type OffsetsQuestion = TypeOf<typeof OffsetsQuestion>
+export const OffsetsRequest = proto('OffsetsRequest', { partitions: repeated(1, AskedPartition) })
+export type OffsetsRequest = TypeOf<typeof OffsetsRequest>
 
 /** An offset range without records for consumers: only markers, aborted records and gaps. */
 export const Skip = proto('Skip', { from: field(1, uint64), to: field(2, uint64) })
@@ -25,5 +25,5 @@ export const LogBounds = proto('LogBounds', {
 })
 
 /** Leader → broker: the partitions that it leads and whose high watermark it knows. */
-export const OffsetsAnswer = proto('OffsetsAnswer', { partitions: repeated(1, LogBounds) })
-export type OffsetsAnswer = TypeOf<typeof OffsetsAnswer>
+export const OffsetsResponse = proto('OffsetsResponse', { partitions: repeated(1, LogBounds) })
+export type OffsetsResponse = TypeOf<typeof OffsetsResponse>

@@ -159,8 +159,8 @@ export class Instance {
     const { producerId, producerEpoch } = batch
     if (!leader.isInTransaction(batch)) {
       const asked = { ...this.addition(partition), producerId, producerEpoch }
-      const question = this.raisesEpoch ? asked : ({ ...asked, kind: 'verifyPartitions' } as const)
-      const answer = this.network.verify(question) as PartitionsAnswer | null
+      const request = this.raisesEpoch ? asked : ({ ...asked, kind: 'verifyPartitions' } as const)
+      const answer = this.network.verify(request) as PartitionsAnswer | null
       if (answer === null) return ErrorCode.CONCURRENT_TRANSACTIONS
       if (answer.error !== ErrorCode.NONE) return answer.error
       if ((answer.missing ?? []).length > 0) return ErrorCode.INVALID_TXN_STATE

@@ -20,7 +20,8 @@ afterEach(async () => {
   await server[Symbol.asyncDispose]()
 })
 
-const haveCredentials = (isSo: boolean): void => void vi.stubEnv('AWS_ACCESS_KEY_ID', isSo ? 'test' : undefined)
+const haveCredentials = (arePresent: boolean): void =>
+  void vi.stubEnv('AWS_ACCESS_KEY_ID', arePresent ? 'test' : undefined)
 const config = (more: object) => ({ ...server.config, 'aws.access.key.id': '', 'aws.secret.access.key': '', ...more })
 
 it('does not leave out objects as unreadable while the source has no credentials', async () => {

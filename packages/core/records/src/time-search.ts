@@ -29,17 +29,17 @@ interface BatchSearch {
   readonly batch: Uint8Array
   readonly wanted: RecordPredicate
   /** Whether the header proves that the batch has the record. */
-  readonly isSure: boolean
+  readonly isConfirmed: boolean
   readonly logStart: number
 }
 
 /** Finds the first wanted record of a batch. It never fails, and calls `done` at once unless the batch is compressed. */
 export function findRecord(
   compute: Compute,
-  { batch, wanted, isSure, logStart }: BatchSearch,
+  { batch, wanted, isConfirmed, logStart }: BatchSearch,
   done: Done<TimestampHit | null>,
 ): void {
-  const packing = codec(batch, 0)
+  const batchCodec = codec(batch, 0)
   // If a batch cannot be read, return its first offset, so that the consumer does not skip it.
   const whole = {
     offset: Math.max(baseOffset(batch, 0), logStart),
@@ -47,11 +47,11 @@ export function findRecord(
     leaderEpoch: leaderEpoch(batch, 0),
   }
   const respond = (section: Uint8Array): void =>
-    done(null, findInBatch(batch, section, { wanted, unreadable: whole, none: isSure ? whole : null }))
-  if (isLogAppendTime(batch, 0) || packing === null) return done(null, whole)
-  if (packing === 'none') return respond(recordsSection(batch, 0))
+    done(null, findInBatch(batch, section, { wanted, unreadable: whole, none: isConfirmed ? whole : null }))
+  if (isLogAppendTime(batch, 0) || batchCodec === null) return done(null, whole)
+  if (batchCodec === 'none') return respond(recordsSection(batch, 0))
   const section = recordsSection(batch, 0)
-  compute.inflate(packing, section, INFLATE_LIMIT_BYTES, (error, inflated) =>
+  compute.inflate(batchCodec, section, INFLATE_LIMIT_BYTES, (error, inflated) =>
     error === null ? respond(inflated) : done(null, whole),
   )
 }

@@ -1,5 +1,5 @@
 import type { Accepted, PeerHandler, PeerStream, Refusal, Uuid, World } from '@millrace/base'
-import { Hello, OffsetsAnswer, OffsetsQuestion, RpcDecodeError } from '@millrace/rpc'
+import { Hello, OffsetsRequest, OffsetsResponse, RpcDecodeError } from '@millrace/rpc'
 import { findPeerAddress } from '../controller-link/listener-names.ts'
 import type { Membership } from '../controller-link/membership.ts'
 import { RoutedStream } from '../relay/routed-stream.ts'
@@ -68,7 +68,7 @@ export function queryLeader(
     frame: (bytes) => {
       if (isDone) return
       try {
-        for (const { topicId, partition, ...bounds } of OffsetsAnswer.decode(bytes).partitions)
+        for (const { topicId, partition, ...bounds } of OffsetsResponse.decode(bytes).partitions)
           found({ topicId, partition }, bounds)
       } catch (error) {
         if (!(error instanceof RpcDecodeError)) throw error
@@ -84,7 +84,7 @@ export function queryLeader(
     { to: address, lane: 'control', hello: { ...hello, purpose: 'offsets' } },
     handler,
   )
-  stream.send(OffsetsQuestion.encode({ partitions }))
+  stream.send(OffsetsRequest.encode({ partitions }))
   return () => end('given up')
 }
 
@@ -101,7 +101,7 @@ export function acceptOffsetRequests(deps: OffsetServerDeps, hello: Hello, strea
     opened: () => {},
     frame: (bytes) => {
       try {
-        stream.send(OffsetsAnswer.encode({ partitions: buildResponse(deps, OffsetsQuestion.decode(bytes)) }))
+        stream.send(OffsetsResponse.encode({ partitions: buildResponse(deps, OffsetsRequest.decode(bytes)) }))
       } catch (error) {
         if (!(error instanceof RpcDecodeError)) throw error
         deps.world.log.error({ broker: hello.nodeId, error }, 'cannot decode a request for offsets: closing the stream')
@@ -116,8 +116,8 @@ export function acceptOffsetRequests(deps: OffsetServerDeps, hello: Hello, strea
 
 function buildResponse(
   { slots, firstRecords }: OffsetServerDeps,
-  { partitions }: OffsetsQuestion,
-): OffsetsAnswer['partitions'] {
+  { partitions }: OffsetsRequest,
+): OffsetsResponse['partitions'] {
   return partitions.flatMap(({ topicId, partition, offsets }) => {
     const replica = slots.local(topicId, partition)
     const bounds = leaderBounds(replica)

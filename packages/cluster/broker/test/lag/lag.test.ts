@@ -1,10 +1,10 @@
 import { ErrorCode, OFFSETS_TOPIC } from '@millrace/base'
-import { Hello, OffsetsAnswer, OffsetsQuestion } from '@millrace/rpc'
+import { Hello, OffsetsRequest, OffsetsResponse } from '@millrace/rpc'
 import { describe, expect, it } from 'vitest'
 import type { GroupLag, PartitionLag } from '../../src/index.ts'
 import { batchOf, Cluster, eventually, sleep, type TestBroker } from '../cluster.ts'
 import { CLUSTER } from '../fake-controller.ts'
-import { commit as commitOnce } from '../coordinators/groups/questions.ts'
+import { commit as commitOnce } from '../coordinators/groups/requests.ts'
 import { helloOf } from '../../../rpc/test/hello-of.ts'
 
 const INTERVAL_MS = 20
@@ -201,12 +201,12 @@ describe('the lag of a group', () => {
 })
 
 describe('requests for offsets', () => {
-  async function answer(cluster: Cluster, hello: Partial<Hello>, frame: Uint8Array): Promise<OffsetsAnswer | string> {
+  async function answer(cluster: Cluster, hello: Partial<Hello>, frame: Uint8Array): Promise<OffsetsResponse | string> {
     return new Promise((resolve) => {
       const own = helloOf({ purpose: 'offsets', clusterId: CLUSTER, nodeId: 9, brokerEpoch: 1, ...hello })
       const stream = cluster.network.peers('stranger').open({ host: 'b1', port: 1 }, 'control', Hello.encode(own), {
         opened: () => {},
-        frame: (bytes) => resolve(OffsetsAnswer.decode(bytes)),
+        frame: (bytes) => resolve(OffsetsResponse.decode(bytes)),
         drained: () => {},
         closed: (why, detail) => resolve(`${why}: ${detail}`),
       })
@@ -223,14 +223,14 @@ describe('requests for offsets', () => {
       { topicId, partition: 7, offsets: [] },
       { topicId: 'AAAAAAAAAAAAAAAAAAAABA', partition: 0, offsets: [] },
     ]
-    expect(await answer(cluster, {}, OffsetsQuestion.encode({ partitions }))).toEqual({
+    expect(await answer(cluster, {}, OffsetsRequest.encode({ partitions }))).toEqual({
       partitions: [{ topicId, partition: 0, logStart: 0, highWatermark: 3, skips: [] }],
     })
   })
 
   it('from another cluster, or that are invalid, are refused', async () => {
     await using cluster = await started('ask-hostile', [1])
-    const empty = OffsetsQuestion.encode({ partitions: [] })
+    const empty = OffsetsRequest.encode({ partitions: [] })
     expect(await answer(cluster, { clusterId: 'AAAAAAAAAAAAAAAAAAAABA' }, empty)).toMatch('another cluster')
     expect(await answer(cluster, {}, Uint8Array.of(255))).toMatch('protocol violation')
   })

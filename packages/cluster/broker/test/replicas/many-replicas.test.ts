@@ -3,7 +3,7 @@ import type { OffsetCommitResponse, OffsetFetchResponse } from '@millrace/groups
 import type { MetadataRecord } from '@millrace/metadata'
 import { describe, expect, test } from 'vitest'
 import type { GroupCall } from '../../src/types.ts'
-import { commitByHand, type Outcome } from '../coordinators/groups/questions.ts'
+import { commitByHand, type Outcome } from '../coordinators/groups/requests.ts'
 import { VirtualCluster } from '../virtual-cluster.ts'
 
 const PARTITIONS = 12

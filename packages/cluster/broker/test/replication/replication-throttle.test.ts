@@ -27,8 +27,8 @@ function throttle(rates: Record<string, Record<string, string>>, text = '*') {
     for (const record of records) machine.replay(record, image.index + 1)
     image.apply(image.index + 1, encodeBatch(records))
   }
-  const decide = (question: Parameters<typeof machine.handle>[0]): void => {
-    const { records } = machine.handle(question, 0)
+  const decide = (request: Parameters<typeof machine.handle>[0]): void => {
+    const { records } = machine.handle(request, 0)
     commit(records)
   }
   decide({ kind: 'formCluster', clusterId: 'c' })

@@ -13,8 +13,8 @@ const NO_SINGLE_TRANSACTION = {
 it.each([0, 1, 3])('a request of a partition leader about %i transactions is answered once', (count) => {
   const failed: ((error: ErrorCode) => void)[] = []
   const coordinator = {
-    submit: (question) => {
-      failed.push(question.failed)
+    submit: (call) => {
+      failed.push(call.failed)
       return () => {}
     },
   } as Pick<TransactionCoordinator, 'submit'> as TransactionCoordinator

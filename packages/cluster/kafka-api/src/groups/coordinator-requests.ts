@@ -49,10 +49,10 @@ interface CoordinatorRequests<R, Result, Response> {
  */
 export function callCoordinators<R, Result, Response>(
   exchange: Exchange<Response>,
-  { respond, ...questions }: CoordinatorRequests<R, Result, Response>,
+  { respond, ...requests }: CoordinatorRequests<R, Result, Response>,
   deps: HandlerDeps,
 ): void {
-  collectResults(exchange, { ...questions, done: (results) => exchange.respond(respond(results)) }, deps)
+  collectResults(exchange, { ...requests, done: (results) => exchange.respond(respond(results)) }, deps)
 }
 
 /** The same, for a handler that has more to do before it responds. */

@@ -134,8 +134,8 @@ test('TxnOffsetCommit is not overtaken by later requests while the transaction i
   const { client, groups, world } = transactionHarness()
   const waiting: (() => void)[] = []
   let dropped = 0
-  groups.submitInTransaction = (question) => {
-    waiting.push(() => groups.submit(question))
+  groups.submitInTransaction = (call) => {
+    waiting.push(() => groups.submit(call))
     return () => void dropped++
   }
   client.send(TxnOffsetCommitApi, 3, txnOffsetCommit([0]))
@@ -151,19 +151,19 @@ test('TxnOffsetCommit is not overtaken by later requests while the transaction i
 
 test('TxnOffsetCommit waits for its own confirmation, whatever becomes of the request before', () => {
   const { client, groups, world } = transactionHarness()
-  const questions: Parameters<typeof groups.submitInTransaction>[0][] = []
-  groups.submitInTransaction = (question) => {
-    questions.push(question)
+  const calls: Parameters<typeof groups.submitInTransaction>[0][] = []
+  groups.submitInTransaction = (call) => {
+    calls.push(call)
     return () => {}
   }
   for (const partition of [0, 1, 2]) client.send(TxnOffsetCommitApi, 3, txnOffsetCommit([partition]))
   world.time.turn()
   // The first one is confirmed, and its records cannot be written while the second one waits.
-  questions[0]?.request(() => {})
+  calls[0]?.request(() => {})
   world.time.turn()
-  questions[0]?.failed(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+  calls[0]?.failed(ErrorCode.COORDINATOR_NOT_AVAILABLE)
   world.time.turn()
-  expect(questions).toHaveLength(2)
+  expect(calls).toHaveLength(2)
 })
 
 test('TxnOffsetCommit waits until this broker knows a topic that another one has just created', () => {

@@ -9,8 +9,8 @@ export interface LeaderChange {
   /** The leader after the change, or -1, and its epoch. */
   readonly leader: number
   readonly leaderEpoch: number
-  /** Where the leader comes from. `doubt`: it is the best replica known, and no records are discarded for it. */
-  readonly source: 'isr' | 'elr' | 'doubt' | 'unclean'
+  /** Where the leader comes from. `suspect`: it is the best replica known, and no records are discarded for it. */
+  readonly source: 'isr' | 'elr' | 'suspect' | 'unclean'
   /** The replica that leads if no complete one comes back is a stale copy. */
   readonly hasOlderCopy: boolean
   readonly allInSync: boolean
@@ -45,7 +45,7 @@ function nextStaleLeaderEpoch(
   const hasLed = staleLeaderEpoch > 0 && staleLeaderEpoch <= before
   if (hasLed) return staleLeaderEpoch
   if (leader === -1) return hasOlderCopy || staleLeaderEpoch > 0 ? leaderEpoch + 1 : 0
-  return source === 'doubt' ? leaderEpoch : 0
+  return source === 'suspect' ? leaderEpoch : 0
 }
 
 function nextLostEpochs(

@@ -36,7 +36,7 @@ interface NextState {
   directories: readonly Uuid[]
   leader: number
   /** How a leader was elected that is not known to be complete. */
-  fallback: 'doubt' | 'unclean' | null
+  fallback: 'suspect' | 'unclean' | null
 }
 
 const NONE: ReadonlySet<number> = new Set()
@@ -136,7 +136,7 @@ export function buildGeneralChange(
       ...restored,
       ...(requested.outdated === undefined ? [] : [partition.leader]),
     ],
-    becomesSuspect: outcome.fallback === 'doubt',
+    becomesSuspect: outcome.fallback === 'suspect',
     isSuspect: line.staleLeaderEpoch > 0,
   })
   const isSameCopies = unlessSame(copies.rebuilding, partition.rebuilding) === null
@@ -322,7 +322,7 @@ function withoutCleanLeader(
       partition.replicas[at] === newLeader ? context.currentDirectory(newLeader, one) : one,
     ),
     leader: newLeader,
-    fallback: unwritten ? null : isOlderCopy ? 'doubt' : 'unclean',
+    fallback: unwritten ? null : isOlderCopy ? 'suspect' : 'unclean',
   }
 }
 

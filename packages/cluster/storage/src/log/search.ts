@@ -29,7 +29,7 @@ interface BatchLocation {
   readonly position: number
   readonly size: number
   /** Whether the header proves that the batch has the record. */
-  readonly isSure: boolean
+  readonly isConfirmed: boolean
 }
 
 /** The batches of a segment that can have the record, in their order. */
@@ -174,7 +174,7 @@ export class LogSearch {
     let straddling: BatchLocation | null = null
     const visit: VisitBatch = (bytes, at, position, size) => {
       if (nextOffset(bytes, at) <= logStart) return true
-      if (baseOffset(bytes, at) < logStart) straddling = { segment, position, size, isSure: false }
+      if (baseOffset(bytes, at) < logStart) straddling = { segment, position, size, isConfirmed: false }
       else max = Math.max(max, batchMaxTimestamp(bytes, at))
       return true
     }
@@ -275,11 +275,11 @@ export class LogSearch {
       const { logStart } = this.log
       const matches = recordCount(bytes, at) > 0 && batchMaxTimestamp(bytes, at) >= timestamp
       if (matches && baseOffset(bytes, at) >= logStart) {
-        found = { segment, position, size, isSure: true }
+        found = { segment, position, size, isConfirmed: true }
         return false
       }
-      if (matches && nextOffset(bytes, at) > logStart) straddling = { segment, position, size, isSure: false }
-      previous = hasUnknownMaximum(bytes, at) ? { segment, position, size, isSure: false } : null
+      if (matches && nextOffset(bytes, at) > logStart) straddling = { segment, position, size, isConfirmed: false }
+      previous = hasUnknownMaximum(bytes, at) ? { segment, position, size, isConfirmed: false } : null
       if (previous !== null || straddling !== null) skipFrom = Infinity
       return position < skipFrom || position >= rise.position
     }
@@ -373,7 +373,7 @@ function searchBatch(
       if (failed !== null) return done(failed, null)
       if (batchBytes(bytes, 0) !== location.size) return done(null, null)
       repairCompacted(bytes, 0)
-      const search = { batch: bytes, wanted, isSure: location.isSure, logStart: log.logStart }
+      const search = { batch: bytes, wanted, isConfirmed: location.isConfirmed, logStart: log.logStart }
       findRecord(log.deps.world.compute, search, done)
     })
   })

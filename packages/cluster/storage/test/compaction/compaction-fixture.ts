@@ -44,7 +44,7 @@ export function keyedBatch({
   at,
   records,
   epoch = 0,
-  codec: packing = 'none',
+  codec: batchCodec = 'none',
   producer,
   transactional,
 }: KeyedBatch): Uint8Array {
@@ -57,7 +57,7 @@ export function keyedBatch({
   return encodeBatch(list, {
     baseOffset: at,
     leaderEpoch: epoch,
-    codec: packing,
+    codec: batchCodec,
     producerId: producer?.id ?? -1,
     producerEpoch: producer?.epoch ?? -1,
     baseSequence: producer?.sequence ?? -1,

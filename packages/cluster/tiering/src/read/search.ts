@@ -100,7 +100,7 @@ export class RemoteSearch {
       for (const batch of yield* catalog.batches(log, { segment, index }, block)) {
         const isLate = batchMaxTimestamp(batch, 0) >= timestamp
         if (!this.hasRecords(batch) || !(isLate || hasUnknownMaximum(batch, 0))) continue
-        const hit = yield* this.searchBatch(batch, wanted, { isSure: isLate && baseOffset(batch, 0) >= from })
+        const hit = yield* this.searchBatch(batch, wanted, { isConfirmed: isLate && baseOffset(batch, 0) >= from })
         if (hit !== null && (isLate || hit.timestamp >= timestamp)) return hit
       }
     }
@@ -145,7 +145,7 @@ export class RemoteSearch {
     for (const batch of yield* catalog.batches(log, { segment, index }, first)) {
       if (!this.hasRecords(batch)) continue
       const isWhole =
-        baseOffset(batch, 0) >= from || (yield* this.searchBatch(batch, visit, { isSure: false })) !== null
+        baseOffset(batch, 0) >= from || (yield* this.searchBatch(batch, visit, { isConfirmed: false })) !== null
       if (isWhole) max = Math.max(max, batchMaxTimestamp(batch, 0))
     }
     return max
@@ -155,8 +155,12 @@ export class RemoteSearch {
     return recordCount(batch, 0) > 0 && nextOffset(batch, 0) > this.from
   }
 
-  private searchBatch(batch: Uint8Array, wanted: RecordPredicate, { isSure }: { isSure: boolean }): Task<Hit> {
-    return call<Hit>((done) => findRecord(this.compute, { batch, wanted, isSure, logStart: this.from }, done))
+  private searchBatch(
+    batch: Uint8Array,
+    wanted: RecordPredicate,
+    { isConfirmed }: { isConfirmed: boolean },
+  ): Task<Hit> {
+    return call<Hit>((done) => findRecord(this.compute, { batch, wanted, isConfirmed, logStart: this.from }, done))
   }
 
   private *findEpochEnd({ pages, segments }: Spans, epoch: number): Task<number | null> {

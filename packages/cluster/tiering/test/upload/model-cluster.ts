@@ -120,7 +120,7 @@ export class ModelCluster implements ModelWorld {
       roll: () => draw.pick([leader, ...this.leaders]).roll(),
       stabilize: () => (this.stableEnd = draw.between(this.stableEnd, this.timestamps.length)),
       deleteLocal: () => leader.deleteLocal(),
-      doubt: () => (leader.isSuspect = draw.chance(20)),
+      suspect: () => (leader.isSuspect = draw.chance(20)),
       elect: () => this.elect(draw.weighted({ copy: 12, readOnly: 2, off: 1 })),
       outage: () => this.bucket.outage(draw.pick(['refused', 'hangs', 'lost', 'late']), draw.around(700_000)),
       deleteRecords: () => {
@@ -134,7 +134,7 @@ export class ModelCluster implements ModelWorld {
         roll: 40,
         stabilize: 25,
         deleteLocal: 10,
-        doubt: 2,
+        suspect: 2,
         elect: 3,
         outage: 1,
         deleteRecords: 1,

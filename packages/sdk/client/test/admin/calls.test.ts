@@ -142,7 +142,7 @@ describe('a call with several items', () => {
 /** A call, the question that it asks first, and the request for its change. */
 type LimitedCall = readonly [
   what: string,
-  question: Api,
+  request: Api,
   change: Api,
   begin: (admin: Client['admin'], limits: CallOptions) => Promise<unknown>,
 ]
@@ -169,11 +169,11 @@ describe('the limits of a call', () => {
     ['deletes a group', FindCoordinatorApi, DeleteGroupsApi, (admin, limits) => admin.groups.delete('b', limits)],
   ] as readonly LimitedCall[])(
     'end one that %s, so that it changes nothing later',
-    async (_what, question, change, begin) => {
+    async (_what, request, change, begin) => {
       await using cluster = await FakeCluster.with('orders')
       const { admin } = cluster.client()
       const ended = Promise.withResolvers<void>()
-      cluster.script(question, () => ended.promise.then(() => 'pass' as const))
+      cluster.script(request, () => ended.promise.then(() => 'pass' as const))
       cluster.coordinateGroups()
       await expect(begin(admin, { timeoutMs: 50 })).rejects.toBeInstanceOf(TimeoutError)
       ended.resolve()

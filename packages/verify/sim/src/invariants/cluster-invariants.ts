@@ -273,7 +273,7 @@ export class ClusterInvariants implements Invariants {
       known.model.watches.delete(known)
       const { mirror } = known
       const isQuarantined = replica.log.quarantined !== null || replica.machine.inspection.quarantined
-      mirror.state = isQuarantined ? 'doubt' : 'down'
+      mirror.state = isQuarantined ? 'suspect' : 'down'
       if (!isQuarantined) continue
       this.deps.counts.quarantines++
       assertInvariant(

@@ -57,7 +57,7 @@ export class ReplicaWatch {
     )
     if (before === null) return
     // A replica that was quarantined, or has lost its data, starts with a new log.
-    const anew = how === 'recovered' || (how === 'opened' && (wiped || state === 'doubt' || state === 'lost'))
+    const anew = how === 'recovered' || (how === 'opened' && (wiped || state === 'suspect' || state === 'lost'))
     // After the failure of a directory the broker creates the log in another one, without the old records.
     const made = how === 'opened' && isElsewhere ? 'elsewhere' : how
     model.reread(this, before, anew || made === 'on' || made === 'recovered' ? 'anew' : made)

@@ -6,7 +6,7 @@ import { GroupCoordinator } from '../../../src/coordinators/groups/group-coordin
 import type { GroupCall } from '../../../src/types.ts'
 import { FakeBroker } from '../../../../kafka-api/test/fake-broker.ts'
 import { TestReplica } from '../runtime/test-replica.ts'
-import { commitByHand } from './questions.ts'
+import { commitByHand } from './requests.ts'
 
 const DAY_MS = 86_400_000
 const groupId = 'g'

@@ -3,7 +3,7 @@ import type { ConsumerHeartbeatResponse, JoinGroupResponse, OffsetFetchResponse 
 import { describe, expect, it } from 'vitest'
 import type { GroupCall } from '../../../src/types.ts'
 import { Cluster, eventually, sleep, type TestBroker } from '../../cluster.ts'
-import { ask as askGroup, commit, type Outcome } from './questions.ts'
+import { ask as askGroup, commit, type Outcome } from './requests.ts'
 
 const GROUP = 'g'
 

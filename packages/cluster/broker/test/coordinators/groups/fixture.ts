@@ -12,7 +12,7 @@ import type { GroupCall } from '../../../src/types.ts'
 import { FakeBroker } from '../../../../kafka-api/test/fake-broker.ts'
 import { type TestWorld, testWorld } from '@millrace/sim-world'
 import { logRecord, TestReplica } from '../runtime/test-replica.ts'
-import { commitByHand } from './questions.ts'
+import { commitByHand } from './requests.ts'
 
 const text = new TextDecoder()
 
@@ -246,10 +246,10 @@ export class GroupFixture implements GroupCoordinatorHost {
     return this
   }
 
-  ask<R>(question: Omit<GroupCall<R>, 'completed' | 'failed'>): Asked<R> {
+  ask<R>(call: Omit<GroupCall<R>, 'completed' | 'failed'>): Asked<R> {
     const asked = new Asked<R>()
     asked.drop = this.coordinator.submit<R>({
-      ...question,
+      ...call,
       completed: (response) => asked.outcomes.push(response),
       failed: (error) => asked.outcomes.push(error),
     })

@@ -2,7 +2,7 @@ import { ErrorCode, OFFSETS_TOPIC } from '@millrace/base'
 import type { OffsetFetchResponse } from '@millrace/groups'
 import { expect, it } from 'vitest'
 import { Cluster, eventually, type TestBroker } from '../../cluster.ts'
-import { ask, commit } from './questions.ts'
+import { ask, commit } from './requests.ts'
 
 const GROUPS = ['a', 'b', 'c', 'd']
 

@@ -21,7 +21,7 @@ import { GroupCoordinator } from '../../../src/coordinators/groups/group-coordin
 import { MetadataDelta } from '../../../src/controller-link/metadata-delta.ts'
 import { type Harness, harness, type TestClient } from '../../../../kafka-api/test/harness.ts'
 import { TestReplica } from '../runtime/test-replica.ts'
-import { commitByHand } from './questions.ts'
+import { commitByHand } from './requests.ts'
 
 interface Setup extends Harness {
   readonly client: TestClient

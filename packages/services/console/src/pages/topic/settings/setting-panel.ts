@@ -61,8 +61,8 @@ async function renderPreview(setting: ConfigEntry, to: string | null, options: P
   const then = to ?? inheritedValue(setting) ?? ''
   const change = { name, from: value ?? '', to: then, replicas: topic.partitions[0]?.replicas.length ?? 1 }
   // A value of the topic can be the same as the default. Without it the topic follows when the default changes.
-  const isSo = to === null ? setting.source !== 'topic' : to === value
-  const refusal = isSo
+  const isUnchanged = to === null ? setting.source !== 'topic' : to === value
+  const refusal = isUnchanged
     ? 'It has this value already.'
     : (describeRisk(change) ??
       (await rejectionReason(client.admin.alterTopicConfigs(topic.name, { [name]: to }, { validateOnly: true }))))

@@ -6,14 +6,14 @@ import type { TestBroker } from '../../cluster.ts'
 /** A response or an error code. */
 export type Outcome<R> = R | ErrorCode
 
-export function ask<R>(broker: TestBroker, question: Pick<GroupCall<R>, 'groupId' | 'request'>): Promise<Outcome<R>> {
+export function ask<R>(broker: TestBroker, call: Pick<GroupCall<R>, 'groupId' | 'request'>): Promise<Outcome<R>> {
   return new Promise((resolve) => {
     let called = 0
     const end = (outcome: Outcome<R>): void => {
       if (++called > 1) throw new Error('more than one response')
       resolve(outcome)
     }
-    broker.running.context.groups.submit<R>({ ...question, completed: end, failed: end })
+    broker.running.context.groups.submit<R>({ ...call, completed: end, failed: end })
   })
 }
 
