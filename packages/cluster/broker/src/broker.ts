@@ -244,7 +244,7 @@ class BrokerNode implements Broker, BrokerInspection {
       damaged: directories.damaged,
       offlineDirectories: () => directories.offline,
       fullDirectories: () => fullDirectories.reported,
-      stamps: () => generations.list,
+      generations: () => generations.list,
       details: () => ({
         logDirs: directories.list.map(({ report }) => report),
         assignments: this.diskMoves.assignments,

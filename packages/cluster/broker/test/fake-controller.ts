@@ -267,7 +267,7 @@ export class FakeController {
       protocolVersion: frame.version,
       previousBrokerEpoch: frame.previousBrokerEpoch,
       damaged: frame.damaged,
-      stamps: frame.stamps,
+      generations: frame.generations,
       disks: frame.disks,
       nextProducerId: frame.nextProducerId,
       previousIsLive: false,
@@ -303,7 +303,7 @@ export class FakeController {
       offlinePaths,
       fullDirectories,
     })
-    this.decide({ kind: 'stampDirectories', brokerId, brokerEpoch, stamps: frame.stamps })
+    this.decide({ kind: 'reportGenerations', brokerId, brokerEpoch, generations: frame.generations })
     if (frame.disks !== null && this.assignsDirectories && !this.deaf)
       this.decide({ ...frame.disks, kind: 'reportDisks', brokerId, brokerEpoch })
     if (frame.missingAtLeaders.length > 0)

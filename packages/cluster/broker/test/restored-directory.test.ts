@@ -6,7 +6,11 @@ import { logOf } from './contents.ts'
 import { VirtualCluster } from './virtual-cluster.ts'
 
 /** Broker 1 has an older copy of its log directory, without the last two of three records, and was the last one to stop. */
-async function restored(seed: string, minInsyncReplicas: string, stamp: 'stamped' | 'bare' = 'bare'): Promise<Cluster> {
+async function restored(
+  seed: string,
+  minInsyncReplicas: string,
+  generation: 'kept' | 'bare' = 'bare',
+): Promise<Cluster> {
   const cluster = await Cluster.started(seed, 3)
   await cluster.topic('t', [1, 2, 3], { 'min.insync.replicas': minInsyncReplicas })
   const write = async (value: string): Promise<void> =>
@@ -20,7 +24,7 @@ async function restored(seed: string, minInsyncReplicas: string, stamp: 'stamped
   await eventually(() => expect([2, 3].map((id) => logOf(cluster.broker(id), 't').highWatermark)).toEqual([3, 3]))
   for (const id of [2, 3, 1]) await cluster.broker(id).stop()
   // Older versions write no stamps. Then the older copy is noticed only when a follower compares its log.
-  if (stamp === 'bare') await new Promise((resolve) => copy.remove('/data/directory-stamp', resolve))
+  if (generation === 'bare') await new Promise((resolve) => copy.remove('/data/directory-stamp', resolve))
   cluster.broker(1).disk = copy
   return cluster
 }
@@ -40,7 +44,7 @@ async function wholeAgain(cluster: Cluster): Promise<void> {
 
 describe('a broker whose log directory was restored from an older copy', () => {
   it('does not lead partitions that others have, because the stamp of its directory is too low', async () => {
-    await using cluster = await restored('restored, with its stamp', '2', 'stamped')
+    await using cluster = await restored('restored, with its stamp', '2', 'kept')
     expect(cluster.controller.partition('t')).toMatchObject({ leader: -1, isr: [], elr: [1, 3] })
     await cluster.broker(1).start()
     expect(logged(cluster.broker(1), 'log directory /data was restored from an older copy')).toBe(true)

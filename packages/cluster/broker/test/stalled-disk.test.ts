@@ -59,7 +59,7 @@ describe('a broker whose disk hangs', () => {
     await restart(cluster, 2)
     const { epoch, directories } = controller.image.brokers.get(2)!
     const unwritable = (fullDirectories: readonly string[]) => {
-      const same = { fenced: -1, shuttingDown: -1, directories: null, offlineDirectories: null, stamps: null }
+      const same = { fenced: -1, shuttingDown: -1, directories: null, offlineDirectories: null, generations: null }
       controller.commit([
         { name: 'brokerChange', value: { ...same, brokerId: 2, brokerEpoch: epoch, fullDirectories } },
       ])

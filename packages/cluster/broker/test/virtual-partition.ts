@@ -35,7 +35,7 @@ export class VirtualPartition {
       new Map([['log.cleaner.backoff.ms', '100'], ...Object.entries(properties)]),
     )
     const { controller } = cluster
-    await cluster.until(() => BROKERS.every((id) => (controller.image.brokers.get(id)?.stamps.length ?? 0) > 0))
+    await cluster.until(() => BROKERS.every((id) => (controller.image.brokers.get(id)?.generations.length ?? 0) > 0))
     const partition = new VirtualPartition(cluster, controller.createTopic('t', [BROKERS], configs))
     await partition.inSync()
     return partition

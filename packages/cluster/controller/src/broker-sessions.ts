@@ -145,15 +145,15 @@ export class BrokerSessions implements SessionHandler {
 
   heartbeat(session: BrokerSession, frame: Frame<'heartbeat'>): void {
     const { proposals } = this.deps
-    const { brokerEpoch, stamps, missingAtLeaders } = frame
+    const { brokerEpoch, generations, missingAtLeaders } = frame
     this.deps.clocks.record(session.brokerId, frame.clock)
     locateTier(this.deps, session)
     this.keepAlive(session)
     proposals.enqueue(() => {
       // The broker may have been found dead while this waited. Then nothing would fence it again.
       if (session.isOpen) this.decideHeartbeat(session, frame)
-      if (stamps.length > 0)
-        proposals.submit({ kind: 'stampDirectories', brokerId: session.brokerId, brokerEpoch, stamps }, () => {})
+      if (generations.length > 0)
+        proposals.submit({ kind: 'reportGenerations', brokerId: session.brokerId, brokerEpoch, generations }, () => {})
       if (frame.disks !== null)
         proposals.submit({ ...frame.disks, kind: 'reportDisks', brokerId: session.brokerId, brokerEpoch }, () => {})
       if (missingAtLeaders.length > 0) this.replaceLeaders(session, frame)

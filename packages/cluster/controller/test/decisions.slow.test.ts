@@ -393,7 +393,7 @@ describe('the decisions of one turn', () => {
           clock: null,
           offlinePaths: [],
           disks: null,
-          stamps: [],
+          generations: [],
           fullDirectories: [],
         })
     })

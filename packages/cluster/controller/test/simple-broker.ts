@@ -58,7 +58,7 @@ export abstract class SimpleBroker {
       offlinePaths: [],
       disks: null,
       damaged: [],
-      stamps: [],
+      generations: [],
       appliedIndex: this.image.index === 0 ? -1 : this.image.index,
       appliedTerm: null,
       appliedChecksum: null,
@@ -82,7 +82,7 @@ export abstract class SimpleBroker {
       clock: null,
       offlinePaths: [],
       disks: null,
-      stamps: [],
+      generations: [],
       fullDirectories: [],
       ...more,
     })

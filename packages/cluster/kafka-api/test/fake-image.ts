@@ -55,7 +55,7 @@ export class FakeImage implements ClusterImage {
       protocolVersion: 1,
       fenced: false,
       shuttingDown: false,
-      stamps: [],
+      generations: [],
       outdated: [],
       fullDirectories: [],
       ...change,

@@ -6,7 +6,7 @@ import {
   heartbeat,
   registerBroker,
   epochError,
-  stampDirectories,
+  reportGenerations,
   unregisterBroker,
 } from './brokers/brokers.ts'
 import { alterReassignments, listReassignments } from './placement/alter-reassignments.ts'
@@ -81,7 +81,7 @@ const HANDLERS: Handlers = {
   registerBroker,
   heartbeat,
   reportDisks,
-  stampDirectories,
+  reportGenerations,
   fenceBroker,
   fenceBrokers,
   settlePartitions,

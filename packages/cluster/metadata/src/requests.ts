@@ -75,7 +75,7 @@ export interface RegisterBroker {
   readonly previousBrokerEpoch: number
   readonly damaged: readonly ReplicaName[]
   /** The generations of the online directories. A directory without one is not checked. */
-  readonly stamps: readonly DirectoryGeneration[]
+  readonly generations: readonly DirectoryGeneration[]
   /** Older brokers do not send it. */
   readonly disks?: { readonly logDirs: readonly LogDirReport[] } | null
   /** As far as the broker knows, all lower producer ids were allocated. */
@@ -246,11 +246,11 @@ export interface Requests {
     response: Outcome
   }
   /** A broker has written new generations into its log directories. */
-  stampDirectories: {
+  reportGenerations: {
     request: {
       readonly brokerId: number
       readonly brokerEpoch: number
-      readonly stamps: readonly DirectoryGeneration[]
+      readonly generations: readonly DirectoryGeneration[]
     }
     response: Outcome
   }

@@ -80,7 +80,7 @@ export class Harness {
       protocolVersion: NEWEST_LEVEL,
       previousBrokerEpoch: -1,
       damaged: [],
-      stamps: [],
+      generations: [],
       previousIsLive: false,
     }
   }

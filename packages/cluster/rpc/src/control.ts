@@ -54,8 +54,11 @@ export const QuarantinedPartition = proto('QuarantinedPartition', {
 export type QuarantinedPartition = TypeOf<typeof QuarantinedPartition>
 
 /** A number that a broker increments and writes into a log directory before it reports it. */
-export const DirectoryStamp = proto('DirectoryStamp', { directoryId: field(1, string), stamp: field(2, uint64) })
-export type DirectoryStamp = TypeOf<typeof DirectoryStamp>
+export const DirectoryGeneration = proto('DirectoryGeneration', {
+  directoryId: field(1, string),
+  generation: field(2, uint64),
+})
+export type DirectoryGeneration = TypeOf<typeof DirectoryGeneration>
 
 /** A log directory, as far as the placement of replicas depends on it. */
 export const LogDirReport = proto('LogDirReport', {
@@ -106,7 +109,7 @@ export const Register = proto('Register', {
    * The generations of the directories that have one. A smaller generation than the controller knows means that the directory was restored from an
    * older copy.
    */
-  stamps: repeated(13, DirectoryStamp),
+  generations: repeated(13, DirectoryGeneration),
   /** The term of the entry at `appliedIndex`. Null from older releases. */
   appliedTerm: optional(14, sint64),
   /** The CRC-32 of its payload. Null from older releases, and if the broker has it from a snapshot. */
@@ -162,7 +165,7 @@ export const Heartbeat = proto('Heartbeat', {
   missingAtLeaders: repeated(6, MissingRecords),
   /** The paths of `offlineDirectories`, in the same order. Older brokers do not send them. */
   offlinePaths: repeated(7, string),
-  stamps: repeated(8, DirectoryStamp),
+  generations: repeated(8, DirectoryGeneration),
   /** The log directories whose disk is full. */
   fullDirectories: repeated(9, string),
   /** Null from older releases. */

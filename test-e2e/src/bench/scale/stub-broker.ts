@@ -159,12 +159,16 @@ export class StubBroker {
   }
 
   heartbeat(): Heartbeat {
+    const generations = this.#stamp === 0 ? [] : [{ directoryId: this.directoryId, generation: this.#stamp }]
+    // With `--before`, the codec can be that of Millrace 0.1, which has other names for these fields.
+    const released = { stamps: generations.map(({ directoryId, generation }) => ({ directoryId, stamp: generation })) }
     return {
       ...this.#deps.product.Heartbeat.fallback,
       brokerEpoch: this.epoch,
       appliedIndex: this.image.index,
       wantShutdown: this.state === 'stopping',
-      stamps: this.#stamp === 0 ? [] : [{ directoryId: this.directoryId, stamp: this.#stamp }],
+      generations,
+      ...released,
     }
   }
 

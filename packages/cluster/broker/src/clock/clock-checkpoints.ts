@@ -24,7 +24,7 @@ export class ClockCheckpoints {
   }
 
   /** Restores the newest checkpoint. Without one, as after an upgrade, the directory stamps show when the broker last ran. */
-  read(stamps: readonly { readonly stamp: number }[], done: () => void): void {
+  read(generations: readonly { readonly generation: number }[], done: () => void): void {
     const found: ClockCheckpoint[] = []
     let left = this.directories.length
     for (const { path } of this.directories)
@@ -33,10 +33,10 @@ export class ClockCheckpoints {
         if (checkpoint !== null) found.push(checkpoint)
         if (--left > 0) return
         // A stamp never decreases, so one in the future proves nothing.
-        const stampedMs = Math.min(this.clock.wallMs(), Math.max(...stamps.map(({ stamp }) => stamp)))
+        const generationMs = Math.min(this.clock.wallMs(), Math.max(...generations.map(({ generation }) => generation)))
         const [newest] = found.sort((a, b) => b.establishedMs - a.establishedMs)
         if (newest !== undefined) this.clock.restore(newest)
-        else if (stamps.length > 0) this.clock.restore({ establishedMs: stampedMs, step: null, late: [] })
+        else if (generations.length > 0) this.clock.restore({ establishedMs: generationMs, step: null, late: [] })
         done()
       })
   }

@@ -1,6 +1,6 @@
 import type { Uuid } from '@millrace/base'
 import type { OfflineDirectory } from '@millrace/metadata'
-import type { BrokerDisks, DamagedPartition, DirectoryStamp, Heartbeat, TypeOf } from '@millrace/rpc'
+import type { BrokerDisks, DamagedPartition, DirectoryGeneration, Heartbeat, TypeOf } from '@millrace/rpc'
 
 /** What this broker reports to the controller about its disks. Read for every registration and heartbeat. */
 export interface DiskReport {
@@ -10,7 +10,7 @@ export interface DiskReport {
   offlineDirectories(): readonly OfflineDirectory[]
   fullDirectories(): readonly Uuid[]
   details?(): BrokerDisks
-  stamps(): readonly DirectoryStamp[]
+  generations(): readonly DirectoryGeneration[]
 }
 
 /** The offline directories, as registrations and heartbeats name them. */

@@ -233,7 +233,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
       ...loader.position,
       nextProducerId: disks?.usedProducerIds?.next ?? null,
       version: PROTOCOL_VERSION,
-      stamps: disks?.stamps() ?? [],
+      generations: disks?.generations() ?? [],
       disks: disks?.details?.() ?? null,
       tierLocation: storageLocation(brokerConfigValue(config.properties, 'remote.log.storage.url')),
     }
@@ -247,7 +247,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
       wantFence: this.state === 'starting',
       clock: this.clock?.reading() ?? null,
       missingAtLeaders: this.missingRecords.list(),
-      stamps: this.disks?.stamps() ?? [],
+      generations: this.disks?.generations() ?? [],
       disks: this.disks?.details?.() ?? null,
       fullDirectories: this.disks?.fullDirectories() ?? [],
       ...offlineFields(this.disks),

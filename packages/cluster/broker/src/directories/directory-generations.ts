@@ -1,5 +1,5 @@
 import type { Timer, Uuid, World } from '@millrace/base'
-import type { DirectoryStamp } from '@millrace/rpc'
+import type { DirectoryGeneration } from '@millrace/rpc'
 import type { LogDirectory } from './log-directory.ts'
 import { readNumber, writeNumber } from './number-file.ts'
 
@@ -42,10 +42,10 @@ export class DirectoryGenerations {
   }
 
   /** The generations on disk, of the directories that are not offline. */
-  get list(): readonly DirectoryStamp[] {
+  get list(): readonly DirectoryGeneration[] {
     return this.usable.flatMap(({ directoryId }) => {
       const generation = this.generations.get(directoryId)
-      return generation === undefined ? [] : [{ directoryId, stamp: generation }]
+      return generation === undefined ? [] : [{ directoryId, generation }]
     })
   }
 

@@ -50,7 +50,7 @@ class Member implements MembershipEvents {
       partitionLogger: new PartitionLogger(log, () => {}),
       schedule: () => world.timers.endOfTurn(() => this.membership.alterRequests.flush()),
     })
-    const disks = { damaged: [], offlineDirectories: () => [], fullDirectories: () => [], stamps: () => [] }
+    const disks = { damaged: [], offlineDirectories: () => [], fullDirectories: () => [], generations: () => [] }
     this.membership.connect(disks, this)
   }
 

@@ -23,10 +23,10 @@ class Machine {
     const world = memoryWorld({ name: 'b1', disk: this.disk, clock: this.clock, log: this.log })
     const host = { world, appended: () => this.appends, advanced: () => void this.notifications++ }
     const directory = { path: '/data', directoryId: ID, failure: null } as LogDirectory
-    const stamps = new DirectoryGenerations(host, [directory])
-    await new Promise<void>((resolve) => stamps.read(resolve))
-    stamps.start()
-    return stamps
+    const generations = new DirectoryGenerations(host, [directory])
+    await new Promise<void>((resolve) => generations.read(resolve))
+    generations.start()
+    return generations
   }
 
   /** Writes this text into the file. */
@@ -34,16 +34,16 @@ class Machine {
     this.disk.openBlocking(PATH, 'create').appendBlocking([new TextEncoder().encode(text)])
   }
 
-  async stampedTimes(times: number): Promise<void> {
+  async advancedTimes(times: number): Promise<void> {
     await eventually(() => {
-      if (this.notifications !== times) throw new Error(`stamped ${this.notifications} times, not ${times}`)
+      if (this.notifications !== times) throw new Error(`advanced ${this.notifications} times, not ${times}`)
     })
   }
 }
 
-const only = (stamps: DirectoryGenerations): number => {
-  expect(stamps.list).toHaveLength(1)
-  return stamps.list[0]?.stamp as number
+const only = (generations: DirectoryGenerations): number => {
+  expect(generations.list).toHaveLength(1)
+  return generations.list[0]?.generation as number
 }
 
 describe('the stamp of a log directory', () => {
@@ -53,50 +53,50 @@ describe('the stamp of a log directory', () => {
     expect(before.list).toEqual([])
     before.tick()
     expect(before.list).toEqual([])
-    await machine.stampedTimes(1)
-    const stamp = only(before)
+    await machine.advancedTimes(1)
+    const generation = only(before)
     machine.clock.jump(-3_600_000)
     const after = await machine.process()
-    expect(only(after)).toBe(stamp)
+    expect(only(after)).toBe(generation)
     after.tick()
-    await machine.stampedTimes(2)
-    expect(only(after)).toBe(stamp + 1)
+    await machine.advancedTimes(2)
+    expect(only(after)).toBe(generation + 1)
   })
 
   it('rises once a minute while records are appended', async () => {
     const machine = new Machine()
-    const stamps = await machine.process()
-    stamps.tick()
-    await machine.stampedTimes(1)
+    const generations = await machine.process()
+    generations.tick()
+    await machine.advancedTimes(1)
     machine.clock.jump(61_000)
-    stamps.tick()
+    generations.tick()
     machine.appends++
     machine.clock.jump(-2_000)
-    stamps.tick()
-    const stamp = only(stamps)
+    generations.tick()
+    const generation = only(generations)
     machine.clock.jump(2_000)
-    stamps.tick()
-    await machine.stampedTimes(2)
-    expect(only(stamps)).toBeGreaterThan(stamp)
+    generations.tick()
+    await machine.advancedTimes(2)
+    expect(only(generations)).toBeGreaterThan(generation)
   })
 
   it('rises at the end of the process for the last time', async () => {
     const machine = new Machine()
-    const stamps = await machine.process()
-    await new Promise<void>((resolve) => stamps.end(resolve))
-    const stamp = only(stamps)
+    const generations = await machine.process()
+    await new Promise<void>((resolve) => generations.end(resolve))
+    const generation = only(generations)
     machine.clock.jump(61_000)
-    stamps.advance()
-    expect(only(await machine.process())).toBe(stamp)
+    generations.advance()
+    expect(only(await machine.process())).toBe(generation)
   })
 
   it('is on disk when the end is reported, even if it was being written already', async () => {
     const machine = new Machine()
-    const stamps = await machine.process()
-    stamps.advance()
-    await new Promise<void>((resolve) => stamps.end(resolve))
+    const generations = await machine.process()
+    generations.advance()
+    await new Promise<void>((resolve) => generations.end(resolve))
     expect(machine.notifications).toBe(1)
-    expect(only(await machine.process())).toBe(only(stamps))
+    expect(only(await machine.process())).toBe(only(generations))
   })
 
   it.each(['', '12', '12 34\n', 'x'])('does not exist if the file has %j', async (text) => {

@@ -66,10 +66,11 @@ describe('a change of the metadata', () => {
     expect(await commit(setting(4, '1', 'log.retention.ms'))).toEqual(['a', 'b'])
     expect(await commit(setting(4, '', 'log.retention.ms'))).toEqual(['a', 'b'])
     const { id: brokerId, epoch: brokerEpoch, directories } = controller.image.brokers.get(2)!
-    const stamps = directories.map((directoryId) => ({ directoryId, stamp: Number.MAX_SAFE_INTEGER }))
-    const stamp = (): void => void controller.decide({ kind: 'stampDirectories', brokerId, brokerEpoch, stamps })
-    expect(await updatedBy(cluster, stamp)).toEqual([])
-    expect(cluster.broker(1).inspection.image.brokers.get(2)?.stamps).toEqual(stamps)
+    const generations = directories.map((directoryId) => ({ directoryId, generation: Number.MAX_SAFE_INTEGER }))
+    const reportGeneration = (): void =>
+      void controller.decide({ kind: 'reportGenerations', brokerId, brokerEpoch, generations })
+    expect(await updatedBy(cluster, reportGeneration)).toEqual([])
+    expect(cluster.broker(1).inspection.image.brokers.get(2)?.generations).toEqual(generations)
     expect(await updatedBy(cluster, () => controller.fence(3))).toEqual(['b'])
   })
 

@@ -31,7 +31,7 @@ class FakeLeader {
       protocolVersion: 1,
       previousBrokerEpoch: -1,
       damaged: [],
-      stamps: [],
+      generations: [],
       previousIsLive: false,
     })
     const brokerEpoch = controller.image.brokers.get(2)?.epoch ?? -1

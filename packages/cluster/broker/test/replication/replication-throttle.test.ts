@@ -45,7 +45,7 @@ function throttle(rates: Record<string, Record<string, string>>, text = '*') {
       protocolVersion: 1,
       previousBrokerEpoch: -1,
       damaged: [],
-      stamps: [],
+      generations: [],
       previousIsLive: false,
     })
     const alive = { wantFence: false, wantShutdown: false, offlineDirectories: [] }

@@ -46,9 +46,9 @@ export function* registerBroker(
   if (old !== undefined) yield* fenceFirst(context, old)
   const used = new Set<Uuid>()
   const changes = yield* partitionChanges(context, { ...request, outdated }, old, used)
-  const stamps = nextGenerations(request, old, used)
+  const generations = nextGenerations(request, old, used)
   const records = [
-    registration(request, { stamps, outdated }),
+    registration(request, { generations, outdated }),
     ...logDirRecords(context.state, request.brokerId, request.disks?.logDirs ?? []),
     ...changes,
     ...skippedProducerIds(context, request),
@@ -110,7 +110,7 @@ function checkRegistration({ state }: MachineContext, request: RegisterBroker, o
       )
 }
 
-function registration(request: RegisterBroker, known: Pick<BrokerImage, 'stamps' | 'outdated'>): MetadataRecord {
+function registration(request: RegisterBroker, known: Pick<BrokerImage, 'generations' | 'outdated'>): MetadataRecord {
   return {
     name: 'registerBroker',
     value: {
@@ -196,18 +196,18 @@ export function* heartbeat(
 }
 
 /** Records the new generations of a broker's log directories. */
-export function stampDirectories(
+export function reportGenerations(
   { state }: MachineContext,
-  request: RequestOf<'stampDirectories'>,
-): Decision<ResponseOf<'stampDirectories'>> {
+  request: RequestOf<'reportGenerations'>,
+): Decision<ResponseOf<'reportGenerations'>> {
   const { brokerId, brokerEpoch } = request
   const broker = state.brokers.get(brokerId)
   const error = epochError(broker, brokerEpoch)
   if (broker === undefined || error !== ErrorCode.NONE) return { records: [], response: { error, message: null } }
-  const stamps = mergeGenerations(broker.stamps, request.stamps)
+  const generations = mergeGenerations(broker.generations, request.generations)
   const same = { fenced: -1, shuttingDown: -1, directories: null, offlineDirectories: null, fullDirectories: null }
-  const value = { brokerId, brokerEpoch, ...same, stamps }
-  return { records: stamps === broker.stamps ? [] : [{ name: 'brokerChange', value }], response: succeeded }
+  const value = { brokerId, brokerEpoch, ...same, generations }
+  return { records: generations === broker.generations ? [] : [{ name: 'brokerChange', value }], response: succeeded }
 }
 
 /** BROKER_ID_NOT_REGISTERED, STALE_BROKER_EPOCH or NONE. */
@@ -282,7 +282,7 @@ function brokerChange(old: BrokerImage, next: BrokerImage): MetadataRecord {
       directories: old.directories === next.directories ? null : next.directories,
       offlineDirectories: old.offlineDirectories === next.offlineDirectories ? null : next.offlineDirectories,
       fullDirectories: old.fullDirectories === next.fullDirectories ? null : next.fullDirectories,
-      stamps: null,
+      generations: null,
     },
   }
 }

@@ -2,19 +2,19 @@ import type { Uuid } from '@millrace/base'
 import type { BrokerImage, DirectoryGeneration } from '../image/image.ts'
 import type { RegisterBroker } from '../requests.ts'
 
-type Registering = Pick<RegisterBroker, 'directories' | 'stamps'>
+type Registering = Pick<RegisterBroker, 'directories' | 'generations'>
 
 /**
  * The log directories whose generation is smaller than the last one that the broker reported: they were restored from older copies. A directory
  * without a generation may be complete, because it never got one or its broker could not read the generation. An outdated directory stays
  * outdated until it gets a new generation, even if the broker restarts in between.
  */
-export function outdatedDirectories({ stamps }: Registering, old: BrokerImage | undefined): readonly Uuid[] {
+export function outdatedDirectories({ generations }: Registering, old: BrokerImage | undefined): readonly Uuid[] {
   if (old === undefined) return []
-  return stamps
-    .filter(({ directoryId, stamp }) => {
-      const known = findGeneration(old.stamps, directoryId)
-      return stamp < known || (stamp === known && old.outdated.includes(directoryId))
+  return generations
+    .filter(({ directoryId, generation }) => {
+      const known = findGeneration(old.generations, directoryId)
+      return generation < known || (generation === known && old.outdated.includes(directoryId))
     })
     .map(({ directoryId }) => directoryId)
 }
@@ -24,12 +24,12 @@ export function outdatedDirectories({ stamps }: Registering, old: BrokerImage | 
  * dropped. The last generation of an offline directory is kept as long as it is `used` by a replica.
  */
 export function nextGenerations(
-  { directories, stamps }: Registering,
+  { directories, generations }: Registering,
   old: BrokerImage | undefined,
   used: ReadonlySet<Uuid>,
 ): readonly DirectoryGeneration[] {
-  const offline = old?.stamps.filter(({ directoryId }) => !directories.includes(directoryId)) ?? []
-  return [...stamps, ...offline.filter(({ directoryId }) => used.has(directoryId))]
+  const offline = old?.generations.filter(({ directoryId }) => !directories.includes(directoryId)) ?? []
+  return [...generations, ...offline.filter(({ directoryId }) => used.has(directoryId))]
 }
 
 /** The generations after a broker reported new ones; the same list if none of them is newer. */
@@ -37,12 +37,12 @@ export function mergeGenerations(
   known: readonly DirectoryGeneration[],
   reported: readonly DirectoryGeneration[],
 ): readonly DirectoryGeneration[] {
-  const newer = reported.filter(({ directoryId, stamp }) => stamp > findGeneration(known, directoryId))
+  const newer = reported.filter(({ directoryId, generation }) => generation > findGeneration(known, directoryId))
   if (newer.length === 0) return known
   return [...newer, ...known.filter(({ directoryId }) => findGeneration(newer, directoryId) === -1)]
 }
 
 /** -1 if there is none. */
-function findGeneration(stamps: readonly DirectoryGeneration[], directory: Uuid): number {
-  return stamps.find(({ directoryId }) => directoryId === directory)?.stamp ?? -1
+function findGeneration(generations: readonly DirectoryGeneration[], directory: Uuid): number {
+  return generations.find(({ directoryId }) => directoryId === directory)?.generation ?? -1
 }

@@ -117,7 +117,7 @@ export interface BrokerImage {
   readonly fenced: boolean
   readonly shuttingDown: boolean
   /** The last known generation of each log directory; older releases write none. */
-  readonly stamps: readonly DirectoryGeneration[]
+  readonly generations: readonly DirectoryGeneration[]
   /** Log directories that had been restored from an older copy when this incarnation registered, until they get a new generation. */
   readonly outdated: readonly Uuid[]
 }
@@ -128,7 +128,7 @@ export interface BrokerImage {
  */
 export interface DirectoryGeneration {
   readonly directoryId: Uuid
-  readonly stamp: number
+  readonly generation: number
 }
 
 export type ConfigResource = { readonly kind: 'topic' | 'broker' | 'group'; readonly name: string }

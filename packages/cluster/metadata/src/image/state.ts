@@ -319,12 +319,14 @@ export class ImageState implements FollowedImage {
       directories: value.directories ?? old.directories,
       fullDirectories: value.fullDirectories ?? old.fullDirectories,
       offlineDirectories: value.offlineDirectories ?? old.offlineDirectories,
-      stamps: value.stamps ?? old.stamps,
-      outdated: old.outdated.filter((id) => value.stamps === null || sameGeneration(id, value.stamps, old.stamps)),
+      generations: value.generations ?? old.generations,
+      outdated: old.outdated.filter(
+        (id) => value.generations === null || sameGeneration(id, value.generations, old.generations),
+      ),
     })
     // Only the controller uses generations. If nothing else changed, users of the image need not check the broker's partitions again.
-    const { stamps, ...rest } = value
-    if (stamps === null || rest.fenced !== -1 || rest.shuttingDown !== -1 || rest.directories !== null)
+    const { generations, ...rest } = value
+    if (generations === null || rest.fenced !== -1 || rest.shuttingDown !== -1 || rest.directories !== null)
       this.changes?.broker(brokerId)
   }
 
@@ -368,8 +370,8 @@ function sameGeneration(
   now: readonly DirectoryGeneration[],
   before: readonly DirectoryGeneration[],
 ): boolean {
-  const of = (stamps: readonly DirectoryGeneration[]): number | undefined =>
-    stamps.find(({ directoryId }) => directoryId === directory)?.stamp
+  const of = (generations: readonly DirectoryGeneration[]): number | undefined =>
+    generations.find(({ directoryId }) => directoryId === directory)?.generation
   return of(now) === of(before)
 }
 

@@ -97,7 +97,7 @@ export const RemoveTopicRecord = record({
 })
 
 const offlineDirectories = array(struct({ directoryId: uuid, path: string }))
-const directoryStamp = struct({ directoryId: uuid, stamp: int64 })
+const directoryGeneration = struct({ directoryId: uuid, generation: int64 })
 
 /** A new incarnation of a broker. Its broker epoch is the index of the entry; only in a snapshot the record contains the epoch. */
 export const RegisterBrokerRecord = record({
@@ -118,7 +118,7 @@ export const RegisterBrokerRecord = record({
     shuttingDown: bool,
     epoch: tagged(0, 0, int64, -1),
     offlineDirectories: tagged(1, 0, offlineDirectories, []),
-    stamps: tagged(2, 0, array(directoryStamp), []),
+    generations: tagged(2, 0, array(directoryGeneration), []),
     outdated: tagged(3, 0, array(uuid), []),
     fullDirectories: tagged(4, 0, array(uuid), []),
   },
@@ -139,7 +139,7 @@ export const BrokerChangeRecord = record({
     directories: tagged(2, 0, nullableArray(uuid), null),
     offlineDirectories: tagged(3, 0, nullableArray(struct({ directoryId: uuid, path: string })), null),
     /** A new generation also clears the outdated state of its directory. */
-    stamps: tagged(4, 0, nullableArray(directoryStamp), null),
+    generations: tagged(4, 0, nullableArray(directoryGeneration), null),
     fullDirectories: tagged(5, 0, nullableArray(uuid), null),
   },
 })

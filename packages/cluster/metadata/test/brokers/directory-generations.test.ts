@@ -7,33 +7,33 @@ import { UNCHANGED } from '../unchanged.ts'
 
 const [first, second] = [directory(1), directory(1, 1)]
 
-const stamps = (...pairs: readonly (readonly [Uuid, number])[]): Pick<RegisterBroker, 'stamps'> => ({
-  stamps: pairs.map(([directoryId, stamp]) => ({ directoryId, stamp })),
+const generations = (...pairs: readonly (readonly [Uuid, number])[]): Pick<RegisterBroker, 'generations'> => ({
+  generations: pairs.map(([directoryId, generation]) => ({ directoryId, generation })),
 })
 
-const stamp = (cluster: Harness, ...pairs: readonly (readonly [Uuid, number])[]): number =>
-  cluster.ask({ kind: 'stampDirectories', brokerId: 1, brokerEpoch: cluster.epoch(1), ...stamps(...pairs) }).error
+const reportGeneration = (cluster: Harness, ...pairs: readonly (readonly [Uuid, number])[]): number =>
+  cluster.ask({ kind: 'reportGenerations', brokerId: 1, brokerEpoch: cluster.epoch(1), ...generations(...pairs) }).error
 
 /** Broker 1 has two directories, each with a partition and the generation 50. By default the other brokers are in sync with it. */
-const stamped = (replicas: readonly number[] = [1, 2, 3]): Harness => {
+const withGenerations = (replicas: readonly number[] = [1, 2, 3]): Harness => {
   const cluster = new Harness({ 'min.insync.replicas': '2' })
   cluster.register(1, { directories: [first, second] })
   cluster.heartbeat(1)
   cluster.start(...replicas.filter((id) => id !== 1))
   cluster.topic('t', [replicas, replicas])
-  stamp(cluster, [first, 50], [second, 50])
+  reportGeneration(cluster, [first, 50], [second, 50])
   return cluster
 }
 
 const again = (cluster: Harness, ...pairs: readonly (readonly [Uuid, number])[]): void => {
-  cluster.register(1, { directories: [first, second], ...stamps(...pairs) })
+  cluster.register(1, { directories: [first, second], ...generations(...pairs) })
 }
 
 const outdated = (cluster: Harness): readonly Uuid[] => cluster.image.brokers.get(1)?.outdated ?? []
 
 describe('a directory with a smaller generation than the last reported one', () => {
   test('is outdated: its replicas leave the ELR, those in other directories stay', () => {
-    const cluster = stamped()
+    const cluster = withGenerations()
     for (const id of [2, 3]) cluster.fence(id)
     again(cluster, [first, 49], [second, 50])
     expect(outdated(cluster)).toEqual([first])
@@ -44,11 +44,11 @@ describe('a directory with a smaller generation than the last reported one', () 
   })
 
   test('stays outdated after another restart, until it gets a new generation', () => {
-    const cluster = stamped()
+    const cluster = withGenerations()
     again(cluster, [first, 49], [second, 50])
     again(cluster, [first, 49], [second, 50])
     expect(outdated(cluster)).toEqual([first])
-    stamp(cluster, [first, 60])
+    reportGeneration(cluster, [first, 60])
     expect(outdated(cluster)).toEqual([])
     again(cluster, [first, 60], [second, 50])
     expect(outdated(cluster)).toEqual([])
@@ -56,7 +56,7 @@ describe('a directory with a smaller generation than the last reported one', () 
 
   /** Broker 1 was alone in sync, and is back with an older copy. */
   const lastLeader = (): Harness => {
-    const cluster = stamped([1, 2])
+    const cluster = withGenerations([1, 2])
     cluster.configure('topic', 't', { 'min.insync.replicas': '1' })
     cluster.fence(2)
     again(cluster, [first, 49], [second, 49])
@@ -87,10 +87,10 @@ describe('a directory with a smaller generation than the last reported one', () 
   })
 
   test('gives up no records either after a new generation and a restart', () => {
-    const cluster = stamped()
+    const cluster = withGenerations()
     for (const id of [2, 3]) cluster.fence(id)
     again(cluster, [first, 49], [second, 49])
-    stamp(cluster, [first, 60], [second, 60])
+    reportGeneration(cluster, [first, 60], [second, 60])
     again(cluster, [first, 60], [second, 60])
     cluster.heartbeat(1)
     cluster.ask({ kind: 'unregisterBroker', brokerId: 3 })
@@ -105,7 +105,7 @@ describe('a directory with a smaller generation than the last reported one', () 
   })
 
   test('leaves no doubt about a complete replica that is elected instead', () => {
-    const cluster = stamped()
+    const cluster = withGenerations()
     for (const id of [2, 3]) cluster.fence(id)
     again(cluster, [first, 49], [second, 49])
     cluster.start(3)
@@ -113,8 +113,8 @@ describe('a directory with a smaller generation than the last reported one', () 
   })
 
   test('is detected after it was offline, as long as a partition waits for it', () => {
-    const cluster = stamped([1])
-    cluster.register(1, { directories: [second], ...stamps([second, 51]) })
+    const cluster = withGenerations([1])
+    cluster.register(1, { directories: [second], ...generations([second, 51]) })
     cluster.heartbeat(1)
     expect(cluster.partition('t', 0)).toMatchObject({ leader: -1, directories: [first] })
     again(cluster, [first, 49], [second, 51])
@@ -130,7 +130,7 @@ describe('after a change by a controller of an earlier release', () => {
   }
   /** The last leader is an older copy, and the partition waits for broker 3. */
   const waiting = (): Harness => {
-    const cluster = stamped()
+    const cluster = withGenerations()
     for (const id of [2, 3]) cluster.fence(id)
     again(cluster, [first, 49], [second, 49])
     return cluster
@@ -151,7 +151,7 @@ describe('after a change by a controller of an earlier release', () => {
   })
 
   test('its unclean election has no exceptions', () => {
-    const cluster = stamped()
+    const cluster = withGenerations()
     change(cluster, { leaderEpoch: 5, lostFromEpoch: 0, lostToEpoch: 5, keptEpochs: [{ from: 2, to: 4 }] })
     change(cluster, { leaderEpoch: 6, lostFromEpoch: 0, lostToEpoch: 6, leaderRecovery: 1 })
     expect(cluster.partition('t').keptEpochs).toEqual([])
@@ -161,7 +161,7 @@ describe('after a change by a controller of an earlier release', () => {
     const cluster = waiting()
     change(cluster, { elr: [] })
     cluster.heartbeat(1)
-    stamp(cluster, [first, 60], [second, 60])
+    reportGeneration(cluster, [first, 60], [second, 60])
     cluster.start(2, 3)
     const { leaderEpoch } = cluster.partition('t')
     expect(cluster.partition('t')).toMatchObject({ leader: 2, lostToEpoch: 0, staleLeaderEpoch: leaderEpoch })
@@ -170,14 +170,14 @@ describe('after a change by a controller of an earlier release', () => {
 
 describe('a directory is not outdated', () => {
   test('with the last reported generation or a later one', () => {
-    const cluster = stamped()
+    const cluster = withGenerations()
     again(cluster, [first, 50], [second, 51])
     expect(outdated(cluster)).toEqual([])
-    expect(cluster.image.brokers.get(1)?.stamps).toEqual(stamps([first, 50], [second, 51]).stamps)
+    expect(cluster.image.brokers.get(1)?.generations).toEqual(generations([first, 50], [second, 51]).generations)
   })
 
   test('without a generation, for example after an older release used it', () => {
-    const cluster = stamped()
+    const cluster = withGenerations()
     again(cluster)
     expect(outdated(cluster)).toEqual([])
     again(cluster, [first, 3], [second, 3])
@@ -185,19 +185,19 @@ describe('a directory is not outdated', () => {
   })
 
   test('if it is new', () => {
-    const cluster = stamped()
-    cluster.register(1, { directories: [directory(1, 2)], ...stamps([directory(1, 2), 1]) })
+    const cluster = withGenerations()
+    cluster.register(1, { directories: [directory(1, 2)], ...generations([directory(1, 2), 1]) })
     expect(outdated(cluster)).toEqual([])
   })
 })
 
 test('generations only rise, are recorded once, and are ignored from an old incarnation', () => {
-  const cluster = stamped()
-  expect(stamp(cluster, [first, 50], [second, 7])).toBe(ErrorCode.NONE)
+  const cluster = withGenerations()
+  expect(reportGeneration(cluster, [first, 50], [second, 7])).toBe(ErrorCode.NONE)
   expect(cluster.records).toEqual([])
-  stamp(cluster, [first, 51], [second, 7])
-  expect(cluster.image.brokers.get(1)?.stamps).toEqual(stamps([first, 51], [second, 50]).stamps)
+  reportGeneration(cluster, [first, 51], [second, 7])
+  expect(cluster.image.brokers.get(1)?.generations).toEqual(generations([first, 51], [second, 50]).generations)
   expect(cluster.changes?.brokers).toEqual([])
-  const stale = { kind: 'stampDirectories', brokerId: 1, brokerEpoch: 1, ...stamps([first, 99]) } as const
+  const stale = { kind: 'reportGenerations', brokerId: 1, brokerEpoch: 1, ...generations([first, 99]) } as const
   expect(cluster.ask(stale).error).toBe(ErrorCode.STALE_BROKER_EPOCH)
 })

@@ -13,7 +13,7 @@ class Outages {
   readonly cluster: Harness
   private readonly draw: Draw
   /** How many records each broker has, and the generation on its disk. */
-  private readonly disks = new Map(BROKERS.map((id) => [id, { records: 0, stamp: 0 }]))
+  private readonly disks = new Map(BROKERS.map((id) => [id, { records: 0, generation: 0 }]))
   private now = 0
 
   constructor(draw: Draw) {
@@ -27,9 +27,9 @@ class Outages {
     const { cluster, draw } = this
     const writtenEpoch = cluster.partition('t').leaderEpoch
     for (const [id, disk] of this.disks) {
-      this.stamp(id)
+      this.reportGeneration(id)
       disk.records = draw.chance(40) ? 10 : draw.between(1, 9)
-      if (disk.records < 10 && draw.chance(70)) disk.stamp--
+      if (disk.records < 10 && draw.chance(70)) disk.generation--
     }
     for (const id of this.shuffled()) cluster.fence(id)
     const running: number[] = []
@@ -45,20 +45,20 @@ class Outages {
   }
 
   private disturb(id: number, writtenEpoch: number): void {
-    const actions = [() => this.start(id), () => this.stamp(id), () => this.follow(id, writtenEpoch)]
+    const actions = [() => this.start(id), () => this.reportGeneration(id), () => this.follow(id, writtenEpoch)]
     this.draw.pick(actions)()
     if (isLost(this.cluster.partition('t'), writtenEpoch)) throw new Error('acknowledged records were given up')
   }
 
   private start(id: number): void {
-    this.cluster.register(id, { stamps: [{ directoryId: directory(id), stamp: this.disk(id).stamp }] })
+    this.cluster.register(id, { generations: [{ directoryId: directory(id), generation: this.disk(id).generation }] })
     this.cluster.heartbeat(id)
   }
 
-  private stamp(brokerId: number): void {
-    const stamp = (this.disk(brokerId).stamp = this.now += 10)
-    const stamps = [{ directoryId: directory(brokerId), stamp }]
-    this.cluster.ask({ kind: 'stampDirectories', brokerId, brokerEpoch: this.cluster.epoch(brokerId), stamps })
+  private reportGeneration(brokerId: number): void {
+    const generation = (this.disk(brokerId).generation = this.now += 10)
+    const generations = [{ directoryId: directory(brokerId), generation }]
+    this.cluster.ask({ kind: 'reportGenerations', brokerId, brokerEpoch: this.cluster.epoch(brokerId), generations })
   }
 
   /** A follower that has more than its leader reports it. */
@@ -70,8 +70,8 @@ class Outages {
     this.cluster.ask({ kind: 'replaceLeaders', brokerId, brokerEpoch: this.cluster.epoch(brokerId), missing })
   }
 
-  private disk(id: number): { records: number; stamp: number } {
-    return this.disks.get(id) as { records: number; stamp: number }
+  private disk(id: number): { records: number; generation: number } {
+    return this.disks.get(id) as { records: number; generation: number }
   }
 
   private shuffled(): readonly number[] {

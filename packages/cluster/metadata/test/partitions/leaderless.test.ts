@@ -87,9 +87,9 @@ describe('partitions without a leader', () => {
     const cluster = new Harness({ 'min.insync.replicas': '1' }).start(1, 2, 3)
     cluster.topic('t', [[1, 2, 3]])
     for (const id of [2, 3]) cluster.fence(id)
-    const stamps = (stamp: number) => [{ directoryId: directory(1), stamp }]
-    cluster.ask({ kind: 'stampDirectories', brokerId: 1, brokerEpoch: cluster.epoch(1), stamps: stamps(50) })
-    cluster.register(1, { stamps: stamps(49) })
+    const generations = (generation: number) => [{ directoryId: directory(1), generation }]
+    cluster.ask({ kind: 'reportGenerations', brokerId: 1, brokerEpoch: cluster.epoch(1), generations: generations(50) })
+    cluster.register(1, { generations: generations(49) })
     cluster.heartbeat(1)
     expect(checkTwice(new LeaderlessReport(), cluster)).toEqual([
       expect.stringMatching(/waiting for node 2 and node 3, because the last leader was restored .* --unclean/),

@@ -5,11 +5,11 @@ import { directory, Harness } from '../harness.ts'
 
 /** Broker 1 starts from a backup, and writes a new generation. */
 function restore(cluster: Harness, damaged: RegisterBroker['damaged'] = []): void {
-  const stamps = (stamp: number) => [{ directoryId: directory(1), stamp }]
-  cluster.ask({ kind: 'stampDirectories', brokerId: 1, brokerEpoch: cluster.epoch(1), stamps: stamps(50) })
-  cluster.register(1, { stamps: stamps(49), damaged })
+  const generations = (generation: number) => [{ directoryId: directory(1), generation }]
+  cluster.ask({ kind: 'reportGenerations', brokerId: 1, brokerEpoch: cluster.epoch(1), generations: generations(50) })
+  cluster.register(1, { generations: generations(49), damaged })
   cluster.heartbeat(1)
-  cluster.ask({ kind: 'stampDirectories', brokerId: 1, brokerEpoch: cluster.epoch(1), stamps: stamps(60) })
+  cluster.ask({ kind: 'reportGenerations', brokerId: 1, brokerEpoch: cluster.epoch(1), generations: generations(60) })
 }
 
 describe('while an older copy leads, a reassignment', () => {

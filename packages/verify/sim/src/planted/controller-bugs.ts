@@ -1,14 +1,14 @@
 import { bug, type PlantedBug, rare } from './bug.ts'
 
-const NO_STAMP_IS_OLD = [
+const NO_GENERATION_IS_OLD = [
   'cluster/metadata/src/brokers/directory-generations.ts',
-  'return stamp < known ||',
-  'return stamp < 0 ||',
+  'return generation < known ||',
+  'return generation < 0 ||',
 ] as const
 
 /** Bugs in the handling of restored disks. */
 const OUTDATED_COPY_BUGS: readonly PlantedBug[] = [
-  rare('restored-replica', bug('an older copy of a directory counts as complete', NO_STAMP_IS_OLD)),
+  rare('restored-replica', bug('an older copy of a directory counts as complete', NO_GENERATION_IS_OLD)),
   rare(
     'restored-replica',
     bug(
@@ -19,7 +19,7 @@ const OUTDATED_COPY_BUGS: readonly PlantedBug[] = [
         'else if (writtenEpoch < 0) {',
       ],
       // Otherwise no outdated replica becomes leader.
-      NO_STAMP_IS_OLD,
+      NO_GENERATION_IS_OLD,
     ),
   ),
 ]

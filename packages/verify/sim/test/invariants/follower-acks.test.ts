@@ -16,7 +16,7 @@ function withOutsider(): FakeCluster {
     shuttingDown: false,
     epoch: -1,
     offlineDirectories: [],
-    stamps: [],
+    generations: [],
     outdated: [],
     fullDirectories: [],
   }

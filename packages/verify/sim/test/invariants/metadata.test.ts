@@ -23,7 +23,7 @@ function register(cluster: FakeCluster, epoch: number, fenced = false): void {
         shuttingDown: false,
         epoch,
         offlineDirectories: [],
-        stamps: [],
+        generations: [],
         outdated: [],
         fullDirectories: [],
       },

@@ -37,7 +37,7 @@ class Controller {
         protocolVersion: 3,
         previousBrokerEpoch: -1,
         damaged: [],
-        stamps: [],
+        generations: [],
         previousIsLive: false,
       })
       const state = { wantFence: false, wantShutdown: false, offlineDirectories: [] }

@@ -95,7 +95,7 @@ test('the state topic is not requested while a broker of an older release is reg
     directories: [cluster.named(1, 't').topicId],
     offlineDirectories: [],
     flushMode: 'pagecache',
-    stamps: [],
+    generations: [],
     protocolVersion: 3,
     previousBrokerEpoch: -1,
     damaged: [],

@@ -59,10 +59,10 @@ export class Backups {
   private isKnownOlder(node: number, copy: DiskCopy): boolean {
     const { machine } = this.deps.cluster.node(node)
     if (!machine.config.broker) return true
-    const known = this.deps.image().brokers.get(node)?.stamps ?? []
+    const known = this.deps.image().brokers.get(node)?.generations ?? []
     const borne = machine.config.logDirs.map((path) => readGeneration(copy, path))
     const isOlder = (generation: number | null): boolean =>
-      generation !== null && known.every((other) => generation < other.stamp)
+      generation !== null && known.every((other) => generation < other.generation)
     return known.length >= borne.length && borne.every(isOlder)
   }
 
