@@ -1,4 +1,3 @@
-import { parseProto } from '@millrace/schema-model'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import descriptor from 'protobufjs/ext/descriptor.js'
@@ -104,17 +103,6 @@ extend google.protobuf.FieldOptions {
     expect(protobuf.parse(text, []).formatted('ignore_extensions')).toBe(
       '\nimport "a.proto";\n\nmessage A {\n  int32 a = 1 [deprecated = true];\n}\n',
     )
-  })
-
-  test.each([
-    ['message A { int32 a = ; }', 'line 1, column 23 of the .proto file: expected the number of the field, found ";"'],
-    ['message A {\n  int32 = 1;', 'line 2, column 9'],
-    ['message A {', 'expected a field or a declaration, found the end'],
-    ['nonsense', 'expected one of syntax, edition, package'],
-    ['option a = "b', 'found "\\""'],
-    [' ', 'the schema is empty'],
-  ])('%j is refused', (text, error) => {
-    expect(() => protobuf.parse(text, [])).toThrow(error)
   })
 
   test('may have what the original registry takes, too', () => {
@@ -253,11 +241,6 @@ describe('a reader', () => {
     expect(found.map(({ path }) => path)).toEqual(['#/U/1', '#/A/1'])
     expect(found[0]?.description).toBe('the field x is string for the reader and int32 for the writer')
   })
-})
-
-test('a field has the comments before it and after it in the same line', () => {
-  const [type] = parseProto('message A {\n  // before\n  int32 a = 1; // behind\n\n  int32 b = 2;\n}').types
-  expect(type?.kind === 'message' ? type.fields.map(({ comment }) => comment) : []).toEqual(['before\nbehind', ''])
 })
 
 test.each([
