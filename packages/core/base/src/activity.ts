@@ -1,19 +1,22 @@
-/** What a produce request waits for, in this order. The throttle time of a quota delays the client's next request. */
+/**
+ * The phases in which a produce request waits, in order. The `quota` phase is throttle time, which delays the client's
+ * next request.
+ */
 export const PRODUCE_PHASES = ['event_loop', 'transaction', 'disk', 'followers', 'quota'] as const
 export type ProducePhase = (typeof PRODUCE_PHASES)[number]
 
-/** A longer wait counts as slow. It is a bucket bound of the histograms. */
+/** Waits longer than this count as slow. The value is one of the histogram's bucket bounds. */
 export const SLOW_WAIT_MS = 50
 
-/** A summary of some waits. */
+/** Summary statistics for a set of wait times. */
 export interface Waits {
   readonly count: number
-  /** How many of them took longer than {@link SLOW_WAIT_MS}. */
+  /** How many waits took longer than {@link SLOW_WAIT_MS}. */
   readonly slow: number
   readonly meanMs: number
 }
 
-/** The clients of one user with one client id. */
+/** Identifies a group of clients by user and client ID. */
 export interface ClientName {
   readonly user: string
   readonly clientId: string
@@ -25,7 +28,7 @@ export interface ClientActivity extends ClientName {
   readonly throttledMs: number
 }
 
-/** A quota that has throttled clients. A null name means that all users or all client ids share it. */
+/** A quota that has throttled clients. A null user or client ID means that the quota is shared by all of them. */
 export interface ExceededQuota {
   readonly quota: string
   readonly user: string | null
@@ -50,11 +53,11 @@ export interface RejectedWrites extends ClientName {
 
 /** How a node's event loop has spent its time. */
 export interface EventLoopActivity {
-  /** The time in which it did not wait for events. */
+  /** The time that the event loop spent working rather than waiting for events. */
   readonly busyMs: number
   /** The CPU time of all threads of the process. */
   readonly cpuMs: number
-  /** How often a periodic timer was at least 20 ms late, and by how much in total. */
+  /** How many times a periodic timer fired at least 20 ms late, and the total delay. */
   readonly stalls: number
   readonly stalledMs: number
 }
@@ -64,13 +67,13 @@ export interface BrokerActivity {
   readonly broker: number
   /** The time that the figures cover. */
   readonly spanMs: number
-  /** Null if the node has no process of its own, as in a test cluster. */
+  /** The event loop statistics. Null if the node shares its process, as in a test cluster. */
   readonly eventLoop: EventLoopActivity | null
   /** The highest utilization of the event loop in any period of about five seconds, from 0 to 1. */
   readonly peakUtilization: number
-  /** Every produce request counts in each phase. */
+  /** The wait times of each produce phase. Every request is counted in every phase. */
   readonly phases: Readonly<Record<ProducePhase, Waits>>
-  /** The phase `followers`, by the broker that acknowledged last. */
+  /** The waits of the `followers` phase, grouped by the follower that acknowledged last. */
   readonly followers: readonly (Waits & { readonly follower: number })[]
   readonly fsyncs: readonly (Waits & { readonly directory: string })[]
   readonly clients: readonly ClientActivity[]

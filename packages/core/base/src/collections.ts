@@ -1,4 +1,4 @@
-/** Returns the value of a key. If the map has none, creates and stores it first. */
+/** Returns the value for a key, creating and storing it first if it is missing. */
 export function getOrInsert<K, V>(
   map: { get(key: K): V | undefined; set(key: K, value: V): unknown },
   key: NoInfer<K>,
@@ -12,7 +12,7 @@ export function getOrInsert<K, V>(
   return value
 }
 
-/** Appends an item to the list of a key, which it creates if necessary. */
+/** Appends an item to a key's list, creating the list if necessary. */
 export function appendTo<K, V>(lists: Map<K, V[]>, key: NoInfer<K>, item: NoInfer<V>): void {
   const list = lists.get(key)
   if (list === undefined) lists.set(key, [item])

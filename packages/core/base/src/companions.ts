@@ -1,11 +1,14 @@
-// A companion is a topic that belongs to another topic or to a group. A topic has its schedule, its undeliverable
-// records and its send-back progress, and a group has its retry topic. This module defines their names and settings.
+// A companion is a helper topic that belongs to another topic (its owner) or to a group. This module defines the names
+// and settings of companions.
+//
+// A topic can have companions for scheduled records, for undeliverable records, and for tracking which dead letters
+// were sent back. A group can have a retry topic.
 import { isInternalTopic, topicNameProblem } from './names.ts'
 
 const SCHEDULE_PREFIX = '__scheduled.'
 const UNDELIVERABLE_PREFIX = '__undeliverable.'
 const PROGRESS_SUFFIX = '.sent-back'
-/** Followed by the name of a group, it names the topic from which that group reads its delayed retries. */
+/** The name prefix of a group's retry topic, which holds its delayed retries. The group's name follows the prefix. */
 export const RETRY_PREFIX = '__retry.'
 
 /** The topic in which records wait until they are due in `target`. */
@@ -39,21 +42,24 @@ export function companionsOf(topic: string): readonly string[] {
   return [scheduleTopic(topic), undeliverable, progressTopic(undeliverable), progressTopic(topic)]
 }
 
-/** The topic that has this one among its companions; null if there is none, as for the retry topic of a group. */
+/** Returns the topic that owns a companion. Null for any other topic, including a group's retry topic. */
 export function ownerOf(topic: string): string | null {
   if (isRetryTopic(topic)) return null
   if (topic.startsWith(UNDELIVERABLE_PREFIX)) return (progressSource(topic) ?? topic).slice(UNDELIVERABLE_PREFIX.length)
   return scheduleTarget(topic) ?? progressSource(topic)
 }
 
-/** The name of a companion when its owner is copied to `owner`. A topic without an owner is itself that copy. */
+/**
+ * Returns a companion's new name when its owner is copied under the name `owner`. For a topic that is not a companion,
+ * returns `owner` itself.
+ */
 export function companionFor(companion: string, owner: string): string {
   return companionsOf(owner)[companionsOf(ownerOf(companion) ?? companion).indexOf(companion)] ?? owner
 }
 
 /**
- * The companions that the controller deletes together with a topic. Waiting records must not reach a later topic of the
- * same name, whereas undeliverable ones stay for an operator to decide.
+ * The companions that the controller deletes together with a topic. Scheduled records are deleted, so that they cannot
+ * reach a new topic of the same name. Undeliverable records are kept for an operator to review.
  */
 export function deletedWith(topic: string): readonly string[] {
   return [scheduleTopic(topic)]
@@ -64,7 +70,10 @@ export function inheritingCompanions(topic: string): readonly string[] {
   return [scheduleTopic(topic), undeliverableTopic(topic)]
 }
 
-/** The topic whose ACLs apply: the owner for a companion that holds its records, and otherwise the topic itself. */
+/**
+ * Returns the topic whose ACLs apply. That is the owner for schedule and undeliverable topics, and otherwise the topic
+ * itself.
+ */
 export function authorizingTopic(topic: string): string {
   const hasDeadLetters = topic.startsWith(UNDELIVERABLE_PREFIX) && progressSource(topic) === null
   return hasDeadLetters ? topic.slice(UNDELIVERABLE_PREFIX.length) : (scheduleTarget(topic) ?? topic)
@@ -76,27 +85,29 @@ export function isRetryTopic(topic: string): boolean {
 }
 
 /**
- * Whether a topic holds waiting, undeliverable or retried records. Millrace matches no subscription pattern against it,
- * because these records were never delivered, or belong to one group.
+ * Whether a topic holds scheduled, undeliverable or retried records. Subscription patterns never match such topics,
+ * because their records are undelivered or belong to a single group.
  */
 export function isDeliveryTopic(topic: string): boolean {
   return topic.startsWith(SCHEDULE_PREFIX) || topic.startsWith(UNDELIVERABLE_PREFIX) || isRetryTopic(topic)
 }
 
 /**
- * Whether Kafka's rule applies that topic names may not differ only in "." and "_". The groups `a.b` and `a_b` are
- * distinct, so each needs its own retry topic, with its own companions.
+ * Whether a topic is subject to Kafka's rule that names must not differ only in "." and "_". Retry topics and their
+ * companions are exempt, because `a.b` and `a_b` are distinct groups.
  */
 export function mayCollide(topic: string): boolean {
   return !isRetryTopic(ownerOf(topic) ?? topic)
 }
 
-/** Whether a listing of all topics leaves this one out, because other clients match their patterns against it. */
+/**
+ * Whether a topic is omitted from listings of all topics, so that other clients' subscription patterns do not match it.
+ */
 export function isUnlisted(topic: string): boolean {
   return topic.startsWith(SCHEDULE_PREFIX) || isRetryTopic(topic)
 }
 
-/** Whether the metadata for clients marks a topic as internal. Dead letters are not, so that tools show them. */
+/** Whether metadata responses mark a topic as internal. Dead letter topics are not marked, so that tools show them. */
 export function isListedAsInternal(topic: string): boolean {
   return isInternalTopic(topic) || isUnlisted(topic)
 }
@@ -113,10 +124,10 @@ const OVERHEAD_BYTES = 4_096
 
 const MIN_IN_SYNC = 'min.insync.replicas'
 
-/** The settings of an owner from which those of its companions are derived. */
+/** The settings of an owner topic that its companions inherit. */
 export interface OwnerSettings {
   readonly maxMessageBytes: number
-  /** The owner's own `min.insync.replicas`, or undefined if it uses that of the brokers. */
+  /** The owner's `min.insync.replicas` override, or undefined if it uses the broker default. */
   readonly minInSync?: string | undefined
 }
 
@@ -127,14 +138,17 @@ export function fixedConfigs(topic: string): Readonly<Record<string, string>> {
   return isRetryTopic(topic) ? { 'cleanup.policy': 'delete' } : {}
 }
 
-/** Whether partitions cannot be added to a companion. A cancellation must follow its record in the same log. */
+/**
+ * Whether a topic must keep a single partition. A schedule topic must, because a cancellation has to follow its record
+ * in the same log.
+ */
 export function hasOnePartition(topic: string): boolean {
   return scheduleTarget(topic) !== null
 }
 
 /**
- * The settings of a new schedule or topic of undeliverable records. Both have one partition, and the replication
- * factor of their owner.
+ * Returns the settings for a new schedule topic or undeliverable topic. Both are created with one partition and their
+ * owner's replication factor.
  */
 export function companionConfigs(
   companion: string,
@@ -146,7 +160,10 @@ export function companionConfigs(
   }
 }
 
-/** The settings of such a companion after its owner has changed. Sizes never shrink, because large records may wait. */
+/**
+ * Returns a companion's settings after its owner's have changed. Size limits never shrink, because the companion may
+ * still hold large records.
+ */
 export function inheritConfigs(
   companion: string,
   current: ReadonlyMap<string, string>,
@@ -163,18 +180,22 @@ export function inheritConfigs(
   return next
 }
 
-/** A dead letter that did not fit would block all later records, and a producer cannot send a much larger one. */
+/**
+ * The settings of an undeliverable topic. Its size limit is close to the largest record that a producer can send,
+ * because a dead letter that did not fit would block all later records.
+ */
 const UNDELIVERABLE_CONFIGS = { 'cleanup.policy': 'delete', 'max.message.bytes': String(100 << 20) }
 
-/** The settings of a schedule whose target has this `max.message.bytes`. */
+/** Returns the settings of a schedule topic, given its target's `max.message.bytes`. */
 export function scheduleTopicConfigs(maxMessageBytes: number): Record<string, string> {
   return {
     'cleanup.policy': 'compact',
     'message.timestamp.type': 'CreateTime',
-    // A scheduler that starts reads the whole log, so delivered records should leave it soon.
+    // Roll segments often, so that delivered records are compacted away soon. A scheduler reads the whole log at
+    // startup.
     'segment.bytes': String(Math.min(Math.max(64 << 20, 2 * maxMessageBytes), 2 ** 31 - 1)),
     'segment.ms': '3600000',
-    // A mirror or a scheduler that is cut off for longer misses tombstones.
+    // Keep tombstones for a day. A mirror or scheduler that is disconnected for longer would miss them.
     'delete.retention.ms': '86400000',
     'max.message.bytes': String(Math.min(Math.max(1 << 20, maxMessageBytes) + OVERHEAD_BYTES, 2 ** 31 - 1)),
   }

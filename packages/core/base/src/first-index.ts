@@ -1,6 +1,6 @@
 /**
- * Binary search over `length` sorted positions. Returns the first index for which `isReached` is true, or `length` if there is none. It must be true for all
- * indexes after that one, too.
+ * Binary search for the first index below `length` at which `isReached` is true. Returns `length` if there is none.
+ * Once true, `isReached` must be true for all later indexes.
  */
 export function firstIndex(length: number, isReached: (index: number) => boolean): number {
   let low = 0

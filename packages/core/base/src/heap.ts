@@ -4,7 +4,10 @@ export class Heap<T> {
   readonly #compare: (a: T, b: T) => number
   readonly #moved: ((item: T, index: number) => void) | undefined
 
-  /** `compare` is as for `Array.sort`. `moved` reports each new index of an item, which `update` and `siftUp` need. */
+  /**
+   * `compare` works as in `Array.sort`. `moved` is called whenever an item's index changes, so that callers can pass
+   * that index to `update` and `siftUp`.
+   */
   constructor(compare: (a: T, b: T) => number, moved?: (item: T, index: number) => void) {
     this.#compare = compare
     this.#moved = moved
@@ -41,7 +44,7 @@ export class Heap<T> {
     this.#siftDown(item, this.siftUp(index))
   }
 
-  /** A cheaper `update` for an item that has become less. Returns its new index. */
+  /** A cheaper `update` for an item whose sort key has decreased. Returns its new index. */
   siftUp(index: number): number {
     const items = this.#items
     const item = items[index] as T

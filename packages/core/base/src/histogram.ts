@@ -38,7 +38,7 @@ export class Histogram {
     return this.countUpTo(Infinity)
   }
 
-  /** Returns how many durations were no longer than one of the bucket bounds. */
+  /** Returns how many durations were at most `boundUs`, which must be one of the bucket bounds. */
   countUpTo(boundUs: number): number {
     return this.#buckets.reduce(
       (sum, count, at) => ((BUCKET_BOUNDS_US[at] as number) <= boundUs ? sum + count : sum),

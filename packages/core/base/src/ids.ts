@@ -7,15 +7,18 @@ export type Uuid = string
 export const ZERO_UUID: Uuid = 'AAAAAAAAAAAAAAAAAAAAAA'
 
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_'
-/** The character of each base64 digit, and the digit of each character; 255 for other characters. */
+/** Lookup tables between base64 digit values and character codes. Invalid characters map to 255. */
 const CHARACTERS = Uint8Array.from(ALPHABET, (character) => character.charCodeAt(0))
 const DIGITS = new Uint8Array(128).fill(255)
 CHARACTERS.forEach((character, digit) => (DIGITS[character] = digit))
 const TEXT_LENGTH = 22
-/** Buffer for the characters of the text that `uuidFromBytes` creates. */
+/** A reusable buffer for the character codes in `uuidFromBytes`. */
 const made: number[] = Array.from({ length: TEXT_LENGTH }, () => 0)
 
-/** The text of the sixteen bytes at `at`. Created by one call, because V8 would copy a concatenated string when it is first used as a key. */
+/**
+ * Encodes the 16 bytes at `at` as a UUID string. The string is built in one call, because V8 would copy a concatenated
+ * string when it is first used as a key.
+ */
 export function uuidFromBytes(bytes: Uint8Array, at = 0): Uuid {
   let to = 0
   for (let i = at; i < at + 15; i += 3) {

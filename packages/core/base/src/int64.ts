@@ -1,6 +1,9 @@
 import { assert } from './errors/assert.ts'
 
-/** The nearest double to Java's Long.MAX_VALUE, which is decoded as this constant. It means "unlimited" or "unknown", never an offset. */
+/**
+ * The value that Java's Long.MAX_VALUE decodes to: the nearest double. It means "unlimited" or "unknown", and is never
+ * an offset.
+ */
 export const LONG_MAX = 2 ** 63
 /** Java's Long.MIN_VALUE. */
 export const LONG_MIN = -(2 ** 63)

@@ -2,17 +2,19 @@
 export const OFFSETS_TOPIC = '__consumer_offsets'
 
 /**
- * The leader epoch with which an offset is first committed that was copied from another cluster. Each later copy has an epoch that is lower by one, and only
- * replaces the one before it. Clients that fetch the offset get -1, unless they ask with this number as their member epoch.
+ * The leader epoch that marks the first commit of an offset mirrored from another cluster. Each later mirrored commit
+ * lowers the epoch by one, and can replace only its predecessor.
+ *
+ * Clients that fetch the offset see the epoch -1, unless they send this number as their member epoch.
  */
 export const MIRRORED_OFFSET_EPOCH = -1000
 
-/** Whether the leader epoch of a committed offset marks it as a copy. */
+/** Whether a committed offset's leader epoch marks it as mirrored from another cluster. */
 export function isMirroredEpoch(leaderEpoch: number): boolean {
   return leaderEpoch <= MIRRORED_OFFSET_EPOCH
 }
 
-/** Transactions that were copied from another cluster have their producer id plus this, which is above all ids that a cluster assigns. */
+/** Added to the producer IDs of mirrored transactions, which puts them above all IDs that a cluster assigns. */
 export const MIRRORED_PRODUCER_ID_BASE = 2 ** 52
 
 /** The internal topic that stores the state of transactions. */
@@ -48,18 +50,21 @@ export function topicNameProblem(name: string): string | null {
   return null
 }
 
-/** Two topic names with the same key collide in metric names, where Kafka replaces "." by "_". */
+/** Returns the key for detecting topic names that collide in metric names, where Kafka replaces "." with "_". */
 export function topicCollisionKey(name: string): string {
   return name.replaceAll('.', '_')
 }
 
-/** The user in the traffic metrics of a node's own clients, which have no principal. */
+/** The user name under which traffic metrics list a node's internal clients, which have no principal. */
 export const NODE_USER = '(node)'
 
 /** The software name that all releases of Millrace's client send to brokers (KIP-511). */
 export const CLIENT_SOFTWARE = 'millrace-ts'
 
-/** The advice for a topic that clients use, but that does not exist. A new topic would lack the records and offsets. */
+/**
+ * Returns advice for a missing topic that clients use. It mentions undeleting, because a recreated topic would lack the
+ * records and offsets.
+ */
 export function missingTopicFix(name: string): string {
   return `Create the topic first if it is new. If it was deleted by mistake, bring it back instead: millrace topic undelete ${name}`
 }

@@ -1,13 +1,15 @@
-/** A broker as the planner sees it. One without a rack counts as a rack of its own. */
+/** A broker as the planner sees it. A broker without a rack is treated as being alone in its rack. */
 export interface RackedBroker {
   readonly id: number
   readonly rack: string | null
 }
 
-/** Compares brokers that are equally good for the racks: negative if `a` should get a replica before `b`. */
+/**
+ * Breaks ties between brokers that are equally good for rack spread. Negative if `a` should get a replica before `b`.
+ */
 export type BrokerOrder<B> = (a: B, b: B) => number
 
-/** One replica that changes its broker. */
+/** The move of one replica to another broker. */
 export interface ReplicaMove {
   readonly from: number
   readonly to: number
@@ -16,15 +18,17 @@ export interface ReplicaMove {
 type Replicas = readonly number[]
 
 /**
- * Decides where the replicas of an existing partition should be, for the controller's balancer and for every command that moves them.
- * A new replica goes to an open broker, in a rack with the fewest replicas of the partition. The caller's order only breaks ties, because
- * callers know different things about the load: the controller has counts, and a command also has sizes.
+ * Places the replicas of existing partitions, for the controller's balancer and for all commands that move replicas.
+ *
+ * A new replica goes to an open broker (one that accepts new replicas) in the rack with the fewest replicas of the
+ * partition. The caller supplies the tie-breaker, because callers measure load differently: the controller knows
+ * replica counts, and commands also know sizes.
  */
 export class ReplicaPlanner<B extends RackedBroker = RackedBroker> {
   private readonly racks = new Map<number, string>()
   private readonly openByRack: readonly (readonly B[])[]
 
-  /** `open` has the brokers that may get new replicas, so no cordoned one. */
+  /** `open` lists the brokers that may receive new replicas, which excludes cordoned brokers. */
   constructor(registered: Iterable<RackedBroker>, open: Iterable<B>) {
     for (const { id, rack } of registered) if (rack !== null) this.racks.set(id, rack)
     this.openByRack = [...Map.groupBy(open, ({ id, rack }) => rack ?? id).values()]
@@ -39,7 +43,7 @@ export class ReplicaPlanner<B extends RackedBroker = RackedBroker> {
     return peers
   }
 
-  /** Whether a replica shares its new rack with no more replicas than its old one. */
+  /** Whether the move leaves the replicas spread across racks at least as well as before. */
   keepsRackSpread(replicas: Replicas, { from, to }: ReplicaMove): boolean {
     return this.rackPeers(replicas, to, from) <= this.rackPeers(replicas, from)
   }
@@ -62,7 +66,10 @@ export class ReplicaPlanner<B extends RackedBroker = RackedBroker> {
     return best
   }
 
-  /** The replicas with a successor at the position of each one in `leaving`, none of which may be open. Null if brokers are lacking. */
+  /**
+   * Replaces each broker in `leaving` with another, at the same position in the list. Returns null if there are too few
+   * brokers. The leaving brokers must not be open for new replicas.
+   */
   replace(replicas: Replicas, leaving: Replicas, order: BrokerOrder<B>): Replicas | null {
     const staying = replicas.filter((id) => !leaving.includes(id))
     const successors = this.grow(staying, replicas.length, order)?.slice(staying.length)
@@ -71,7 +78,7 @@ export class ReplicaPlanner<B extends RackedBroker = RackedBroker> {
       : replicas.map((id) => (leaving.includes(id) ? (successors.shift() as number) : id))
   }
 
-  /** Appends replicas until there are `factor`. Null if brokers are lacking. */
+  /** Appends replicas until there are `factor` of them. Returns null if there are too few brokers. */
   grow(replicas: Replicas, factor: number, order: BrokerOrder<B>): Replicas | null {
     const grown = [...replicas]
     while (grown.length < factor) {
@@ -82,7 +89,7 @@ export class ReplicaPlanner<B extends RackedBroker = RackedBroker> {
     return grown
   }
 
-  /** Moves the first of `movable` for which a rack has fewer replicas than its own. Null if there is none. */
+  /** Returns a move for the first replica in `movable` that can improve the rack spread, or null if none can. */
   spread(replicas: Replicas, order: BrokerOrder<B> = () => 0, movable = replicas): ReplicaMove | null {
     for (const from of movable) {
       const peers = this.rackPeers(replicas, from)
@@ -98,8 +105,8 @@ export class ReplicaPlanner<B extends RackedBroker = RackedBroker> {
   }
 
   /**
-   * Assigns partitions to the open brokers in turn, wherever they are now, so that a repeated call has the same result. A partition with
-   * more replicas than there are open brokers gets null.
+   * Assigns partitions to the open brokers round-robin. It ignores their current placement, so a repeated call gives
+   * the same result. A partition gets null if there are too few brokers for its replicas.
    */
   distribute(partitions: readonly { readonly partition: number; readonly factor: number }[]): (Replicas | null)[] {
     const ring = this.alternatingRacks()

@@ -1,20 +1,27 @@
-/** What a restore adds to each leader epoch, for each owner that the bucket has had since the restore point. */
+/**
+ * The step by which a restore raises leader epochs. It is added once for each owner that the bucket has had since the
+ * restore point.
+ */
 export const RESTORE_GAP = 100_000
 
 /**
- * A number that rises whenever the cluster of a topic is restored from its bucket. The topic then keeps its ID, but reuses the offsets after the restore
- * point for other records. It also rises after 100,000 elections.
+ * Returns a counter that increases whenever the topic's cluster is restored from its bucket. A restored topic keeps its
+ * ID, but reuses the offsets after the restore point. The counter also increases after 100,000 leader elections.
  */
 export function restoreCount(topic: { readonly partitions: readonly { readonly leaderEpoch: number }[] }): number {
   return Math.floor(Math.max(0, topic.partitions[0]?.leaderEpoch ?? 0) / RESTORE_GAP)
 }
 
-/** More leader epochs and head versions than a partition uses between its last restore point and its deletion. */
+/**
+ * How far an undelete advances a partition's leader epoch and head version. It exceeds what a partition uses up between
+ * its last restore point and its deletion.
+ */
 export const UNDELETE_GAP = 1_000
 
 /**
- * A number that rises whenever a topic is undeleted. The topic then keeps its ID, but can reuse the offsets of lost
- * records. It also rises after 1,000 elections, and can fall only when `restoreCount` rises.
+ * Returns a counter that increases whenever the topic is undeleted. An undeleted topic keeps its ID, but may reuse the
+ * offsets of lost records. The counter also increases after 1,000 leader elections, and can decrease only when
+ * `restoreCount` increases.
  */
 export function undeleteCount(topic: { readonly partitions: readonly { readonly leaderEpoch: number }[] }): number {
   return Math.floor((Math.max(0, topic.partitions[0]?.leaderEpoch ?? 0) % RESTORE_GAP) / UNDELETE_GAP)

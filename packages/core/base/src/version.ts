@@ -1,6 +1,6 @@
 import { gauge, type Exposition } from './text/exposition.ts'
 
-/** The build replaces this name with a string. A command line that runs from its sources defines it at its start. */
+/** The build replaces this identifier with the commit hash. When the CLI runs from source, it defines it at startup. */
 declare const MILLRACE_COMMIT: string | undefined
 
 /** The version of Millrace. `npm version` copies it from the root's `package.json`. */

@@ -19,7 +19,7 @@ export interface Signer {
   readonly certificate: X509Certificate | null
 }
 
-/** The algorithms of signatures, by the type of the key. */
+/** The signature algorithm for each key type. */
 const SIGNATURES: Readonly<Record<string, Buffer>> = {
   rsa: der(TAG.sequence, objectId('1.2.840.113549.1.1.11'), der(TAG.null)),
   ec: der(TAG.sequence, objectId('1.2.840.10045.4.3.2')),
@@ -38,7 +38,7 @@ export function signCertificate(content: CertificateContent, { key, certificate 
     part(0, der(TAG.integer, Buffer.of(2))),
     der(TAG.integer, serialNumber()),
     algorithm,
-    // Copied byte for byte, because some implementations compare names that way.
+    // The issuer name is copied byte for byte, because some implementations compare names that way.
     isCa ? subject : readSubjectName(certificate.raw).raw,
     der(TAG.sequence, time(content.from), time(content.until)),
     subject,
@@ -57,7 +57,7 @@ export function readSubjectName(certificate: Uint8Array): DerValue {
   return fields[fields[0]?.tag === 0xa0 ? 5 : 4] as DerValue
 }
 
-/** Positive, and without zeros at its start. */
+/** Returns a random serial number that is positive and has no leading zeros. */
 function serialNumber(): Buffer {
   const bytes = randomBytes(16)
   bytes[0] = ((bytes[0] as number) & 0x3f) | 0x40
@@ -112,7 +112,7 @@ function hostName(host: string): Buffer {
 }
 
 function ipv6Bytes(host: string): Buffer {
-  // URLs have the eight numbers in a normal form, without an IPv4 address at the end.
+  // `URL` normalizes the IPv6 address, converting any trailing IPv4 part to hex groups.
   const [before = '', after] = new URL(`http://[${host}]`).hostname.slice(1, -1).split('::')
   const [first, last] = [before, after ?? ''].map((text) => (text === '' ? [] : text.split(':')))
   const [start = [], end = []] = [first, last]
@@ -120,7 +120,7 @@ function ipv6Bytes(host: string): Buffer {
   return Buffer.from(groups.map((group) => group.padStart(4, '0')).join(''), 'hex')
 }
 
-/** From 2050 on the year has four digits. */
+/** Encodes a certificate time. The year has two digits before 2050, and four from then on. */
 function time(date: Date): Buffer {
   const text = date.toISOString().replace(/\.\d+|[-:T]/g, '')
   return date.getUTCFullYear() < 2050 ? der(0x17, Buffer.from(text.slice(2))) : der(0x18, Buffer.from(text))

@@ -1,5 +1,6 @@
 /**
- * A value of ASN.1 as certificates and key stores have it (X.690). The tag is the first byte: 0x30 is a SEQUENCE, and 0xa0 the part [0] of one.
+ * An ASN.1 value in a certificate or keystore (X.690). The tag is its first byte, such as 0x30 for a SEQUENCE or 0xa0
+ * for the field [0].
  */
 export interface DerValue {
   readonly tag: number
@@ -23,7 +24,7 @@ export const TAG = {
 
 /** The "constructed" bit of a tag. */
 const CONSTRUCTED = 0x20
-/** Files of other programs are not nested deeper. */
+/** The nesting limit. Real certificates and keystores stay below it. */
 const MAX_LEVELS = 50
 
 /** Reads the value at the start. Accepts the indefinite-length form that older tools write. Throws `RangeError` for other bytes. */
@@ -51,7 +52,7 @@ function notDer(): RangeError {
   return new RangeError('it is damaged, or has another format')
 }
 
-/** The parts of a SEQUENCE, a SET or a value with a number. */
+/** Returns the elements of a SEQUENCE, a SET or a context-tagged value such as [0]. */
 export function readChildren({ tag, content }: DerValue): readonly DerValue[] {
   if ((tag & CONSTRUCTED) === 0) throw notDer()
   const parts: DerValue[] = []

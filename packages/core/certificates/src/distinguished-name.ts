@@ -2,7 +2,7 @@ import type { X509Certificate } from 'node:crypto'
 import { readSubjectName } from './certificate.ts'
 import { type DerValue, readObjectId, readChildren, TAG } from './der.ts'
 
-/** The names that Java writes; for other attributes it writes their OID and the encoded value. */
+/** The attribute keywords that Java uses, by OID. Java writes any other attribute as its OID and encoded value. */
 const KEYWORDS: Readonly<Record<string, string>> = {
   '2.5.4.3': 'CN',
   '2.5.4.6': 'C',
@@ -23,7 +23,8 @@ export function formatSubject({ raw, subject }: X509Certificate): string {
   try {
     return readChildren(readSubjectName(raw)).toReversed().map(relativeName).join(',')
   } catch {
-    // OpenSSL accepts more encodings. It writes each part of the name on a line of its own, with the same escapes.
+    // Fall back to the subject from OpenSSL, which accepts more encodings. It has one name component per line, with the
+    // same escapes.
     return subject.split('\n').toReversed().join(',')
   }
 }

@@ -18,9 +18,9 @@ export interface Subject {
   readonly name: string
   /** Host names and IP addresses of a server. */
   readonly hosts?: readonly string[]
-  /** Default 825, the maximum that many clients accept for a server. */
+  /** The validity period in days. Default: 825, the most that many clients accept for a server certificate. */
   readonly days?: number
-  /** Default: now. */
+  /** The start of the validity period. Default: now. */
   readonly from?: Date
 }
 
@@ -32,10 +32,10 @@ export interface CertificateAuthority extends KeyPair {
 const CA_DAYS = 3_650
 const DAYS = 825
 const DAY_MS = 86_400_000
-/** Other machines may have a clock that is behind. */
+/** How far certificates are backdated, because other machines' clocks may be behind. */
 const BACKDATE_MS = 3_600_000
 const RSA_BITS = 2_048
-/** The first byte of a length that takes more than one byte, as that of a certificate does. */
+/** The lowest first byte of a multi-byte DER length. A certificate's length always takes several bytes. */
 const LONG_LENGTH = 0x81
 const NAME = /^[\w][\w .-]*$/
 
@@ -52,9 +52,9 @@ export function loadCa(pair: KeyPair): CertificateAuthority {
   return { ...pair, issue: (subject) => issueKeyPair(subject, pair) }
 }
 
-/** The PEM text of a file that is one certificate in DER, as Windows exports it into `.cer` files; null for any other file. */
+/** Converts a single DER certificate, such as a `.cer` file from Windows, to PEM. Returns null for any other file. */
 export function derCertificate(file: Uint8Array): string | null {
-  // Node would also take the first certificate of a PEM file.
+  // Check for DER first, because Node would also accept a PEM file and read only its first certificate.
   if (file[0] !== TAG.sequence || (file[1] ?? 0) < LONG_LENGTH) return null
   try {
     return new X509Certificate(file).toString()
@@ -63,7 +63,7 @@ export function derCertificate(file: Uint8Array): string | null {
   }
 }
 
-/** Without an issuer, creates a self-signed CA certificate. */
+/** Creates a key and its certificate. Without an issuer, the result is a self-signed CA certificate. */
 function issueKeyPair(subject: Subject, issuer: KeyPair | null): KeyPair {
   const { name, hosts = [], days = DAYS, from = new Date() } = subject
   if (!NAME.test(name)) throw new RangeError(`"${name}" is not a valid certificate name`)

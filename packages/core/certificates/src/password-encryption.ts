@@ -18,7 +18,7 @@ const OLD: Readonly<Record<string, readonly [cipher: '3des' | 'rc2', keyBytes: n
   '1.2.840.113549.1.12.1.6': ['rc2', 5],
 }
 
-/** Those of PBES2 (RFC 8018). */
+/** The ciphers of PBES2 (RFC 8018), by OID. */
 const CIPHERS: Readonly<Record<string, readonly [name: string, keyBytes: number]>> = {
   '2.16.840.1.101.3.4.1.2': ['aes-128-cbc', 16],
   '2.16.840.1.101.3.4.1.22': ['aes-192-cbc', 24],
@@ -34,7 +34,7 @@ const HASHES: Readonly<Record<string, string>> = {
   '2.16.840.1.101.3.4.2.1': 'sha256',
   '2.16.840.1.101.3.4.2.2': 'sha384',
   '2.16.840.1.101.3.4.2.3': 'sha512',
-  // The same for HMAC.
+  // The OIDs of the corresponding HMAC algorithms.
   '1.2.840.113549.2.7': 'sha1',
   '1.2.840.113549.2.8': 'sha224',
   '1.2.840.113549.2.9': 'sha256',
@@ -52,7 +52,7 @@ export function parseAlgorithm(value: DerValue): Algorithm {
 
 const NOTHING = Buffer.alloc(0)
 
-/** The name that Node has for a hash. */
+/** Returns Node's name for the hash algorithm with this OID. */
 export function hashNamed(id: string): string {
   const name = HASHES[id]
   if (name !== undefined && getHashes().includes(name)) return name
@@ -70,7 +70,7 @@ export function decrypt(algorithm: DerValue, encrypted: Buffer, password: string
   const key = pkcs12Key({ ...from, hash: 'sha1', purpose: 'key', length })
   const iv = pkcs12Key({ ...from, hash: 'sha1', purpose: 'iv', length: 8 })
   if (cipher === 'rc2') return decryptRc2(key, iv, encrypted)
-  // With two keys the first one is used again.
+  // Two-key Triple DES reuses the first key as the third.
   return runDecipher('des-ede3-cbc', { key: Buffer.concat([key, key]).subarray(0, 24), iv }, encrypted)
 }
 
@@ -80,7 +80,7 @@ function decryptPbes2(parameters: DerValue, encrypted: Buffer, password: string)
   const [name, length] = CIPHERS[id] ?? []
   if (name === undefined || length === undefined) throw new RangeError(`the cipher ${id} is not supported`)
   const key = pbkdf2(derivation, password, length)
-  // OpenSSL has dropped DES, which is the same as DES-EDE3 with one key three times.
+  // OpenSSL has dropped DES, so emulate it with DES-EDE3 and the same key three times.
   const isDes = name === 'des-cbc'
   const used = isDes ? Buffer.concat([key, key, key]) : key
   return runDecipher(isDes ? 'des-ede3-cbc' : name, { key: used, iv: readOctets(iv) }, encrypted)
@@ -99,7 +99,7 @@ function runDecipher(
   }
 }
 
-/** Derives a key with PBKDF2. `length` is that of the cipher; the parameters can have it, too. */
+/** Derives a key with PBKDF2. `length` is the cipher's key length, which the parameters may also specify. */
 export function pbkdf2(derivation: DerValue, password: string, length: number | null): Buffer {
   const [salt, rounds, ...others] = readChildren(parseAlgorithm(derivation).parameters) as [
     DerValue,
@@ -117,17 +117,17 @@ export function pbkdf2(derivation: DerValue, password: string, length: number | 
 const PURPOSES = { key: 1, iv: 2, mac: 3 } as const
 
 interface Pkcs12Derivation {
-  /** Null: none, which is not the same as an empty one. */
+  /** Null means no password, which differs from an empty password. */
   readonly password: string | null
   readonly salt: Buffer
   readonly iterations: number
   readonly hash: string
   readonly purpose: keyof typeof PURPOSES
-  /** Default: that of the hash. */
+  /** The key length in bytes. Default: the hash's output length. */
   readonly length?: number
 }
 
-/** The derivation of keys of PKCS12 itself (RFC 7292, appendix B.2). */
+/** Derives a key with PKCS12's own algorithm (RFC 7292, appendix B.2). */
 export function pkcs12Key({ password, salt, iterations, hash, purpose, length }: Pkcs12Derivation): Buffer {
   const block = hash === 'sha384' || hash === 'sha512' ? 128 : 64
   const text = password === null ? NOTHING : Buffer.from(`${password}\0`, 'utf16le').swap16()
@@ -149,7 +149,7 @@ function repeatToBlocks(bytes: Buffer, block: number): Buffer {
   return bytes.length === 0 ? bytes : Buffer.alloc(Math.ceil(bytes.length / block) * block, bytes)
 }
 
-/** Adds `other + 1` to a number of the same length; what is too much is dropped. */
+/** Adds `other + 1` to a number of the same length, discarding any overflow. */
 function addOne(number: Buffer, other: Buffer): void {
   let carry = 1
   for (let at = number.length - 1; at >= 0; at--) {

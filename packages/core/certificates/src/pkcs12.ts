@@ -4,9 +4,9 @@ import { parseAlgorithm, decrypt, hashNamed, pbkdf2, pkcs12Key } from './passwor
 
 /** What a PKCS12 file contains, as PEM. */
 export interface Pkcs12Content {
-  /** Null in a file with trusted certificates only. */
+  /** The private key, or null if the file holds only trusted certificates. */
   readonly key: string | null
-  /** The certificate of the key first. */
+  /** The certificates, starting with the one that belongs to the private key. */
   readonly certificates: readonly string[]
 }
 
@@ -23,13 +23,15 @@ const PBMAC1 = '1.2.840.113549.1.5.14'
 interface Bag {
   readonly type: string
   readonly value: DerValue
-  /** The same for a key and its certificate. */
+  /** The ID that links a key to its certificate. */
   readonly keyId: string | undefined
 }
 
 /**
- * Reads a PKCS12 file (RFC 7292) of Java's keytool or of OpenSSL. Node itself reads only files with a private key, and trusts all other certificates in them
- * to issue certificates for clients. Throws if the password is wrong.
+ * Reads a PKCS12 file (RFC 7292) written by keytool or OpenSSL. Throws if the password is wrong.
+ *
+ * Node's own reader is unsuitable: it requires a private key, and trusts all other certificates in the file as CAs for
+ * clients.
  */
 export function readPkcs12(file: Uint8Array, password: string): Pkcs12Content {
   const [, safe, mac] = readChildren(readDer(file))
@@ -40,7 +42,7 @@ export function readPkcs12(file: Uint8Array, password: string): Pkcs12Content {
   )
   const keyBag = bags.find(({ type }) => type === SHROUDED_KEY_BAG || type === KEY_BAG)
   const certificates = bags.filter(({ type, value }) => type === CERTIFICATE_BAG && isX509(value))
-  // The certificate with the id of the key is that of the node. The others are its issuers.
+  // The certificate with the key's ID is the node's own. The other certificates are its issuers.
   const isOwn = ({ keyId }: Bag): number => Number(keyId === keyBag?.keyId)
   return {
     key: keyBag === undefined ? null : pem('PRIVATE KEY', readKey(keyBag, password)),
@@ -95,7 +97,7 @@ function checkMac(mac: DerValue, content: Buffer, password: string): void {
   const { id, parameters } = parseAlgorithm(algorithm)
   const right = readOctets(digest)
   const old = { salt: readOctets(salt), iterations: rounds === undefined ? 1 : readInteger(rounds) }
-  // An empty password can also mean none.
+  // An empty password may also mean no password, so try both.
   const passwords = password === '' ? ['', null] : [password]
   const isValid = passwords.some((one) => {
     const expected =
@@ -116,7 +118,7 @@ function pkcs12Mac(
     .digest()
 }
 
-/** RFC 9579. */
+/** Computes a PBMAC1 message authentication code (RFC 9579). */
 function pbmac1(parameters: DerValue, content: Buffer, password: string): Buffer {
   const [derivation, scheme] = readChildren(parameters) as [DerValue, DerValue]
   const key = pbkdf2(derivation, password, null)

@@ -1,6 +1,6 @@
 /**
- * The cipher RC2 (RFC 2268) in CBC mode. OpenSSL, and so Node, has dropped it, but Java before version 17 and OpenSSL before version 3 encrypt the certificates in
- * PKCS12 files with it. It only reads such files.
+ * Decrypts RC2 (RFC 2268) in CBC mode, which OpenSSL and Node have dropped. It is needed only to read PKCS12 files from
+ * Java before 17 and OpenSSL before 3, which encrypt certificates with it.
  */
 export function decryptRc2(key: Uint8Array, iv: Uint8Array, encrypted: Uint8Array): Buffer {
   if (encrypted.length === 0 || encrypted.length % 8 !== 0) throw new RangeError('it is incomplete')
@@ -17,7 +17,7 @@ export function decryptRc2(key: Uint8Array, iv: Uint8Array, encrypted: Uint8Arra
   return plain.subarray(0, -padding)
 }
 
-/** All bits of the key count. */
+/** Expands an RC2 key. The effective key length is the full length of the key. */
 function expandKey(key: Uint8Array): Uint16Array {
   const bytes = new Uint8Array(128)
   bytes.set(key)
@@ -41,13 +41,13 @@ function decryptBlock(key: Uint16Array, block: Uint8Array): Uint8Array {
       const mixed = (word(i - 1) & word(i - 2)) + (~word(i - 1) & word(i - 3))
       r[i] = rotated - (key[4 * round + i] as number) - mixed
     }
-    // The rounds of mixing are 5, 6 and 5, with one of mashing between them.
+    // RC2 has groups of 5, 6 and 5 mixing rounds, with a mashing round between groups.
     if (round === 11 || round === 5) for (let i = 3; i >= 0; i--) r[i] = word(i) - (key[word(i - 1) & 63] as number)
   }
   return new Uint8Array(r.buffer)
 }
 
-/** The table of the RFC, which comes from the digits of pi. */
+/** The PITABLE of RFC 2268, derived from the digits of pi. */
 const PI = Buffer.from(
   [
     'd978f9c419ddb5ed28e9fd794aa0d89dc67e37832b76538e624c6488448bfba2',

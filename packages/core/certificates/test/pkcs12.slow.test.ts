@@ -37,7 +37,7 @@ describe('a PKCS12 file of keytool or openssl', () => {
   })
 })
 
-/** Writes values without their length and texts of bytes in parts, as older programs do. */
+/** Re-encodes a value with indefinite lengths and split OCTET STRINGs, as older tools do. */
 function inParts(value: DerValue): Buffer {
   const end = Buffer.of(0, 0)
   const isBytes = value.tag === TAG.octetString || value.tag === 0x80

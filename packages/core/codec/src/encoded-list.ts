@@ -16,7 +16,10 @@ export class EncodedList<T> {
     this.count++
   }
 
-  /** Stands for the array in a value that is encoded once, in the version of this list. Its elements cannot be read. */
+  /**
+   * Returns the list as a stand-in for the array in a message. The message must be encoded once, in this list's
+   * version. The elements cannot be read back.
+   */
   asField(): readonly T[] {
     return this as unknown as readonly T[]
   }

@@ -15,19 +15,19 @@ export class DecodeError extends MillraceError {
     this.reason = reason
   }
 
-  /** Adds the outer part of the path while the error is passed on: `enter('topics')` after `enter(3)` gives `topics[3]`. */
+  /** Prepends a step to the path as the error propagates: `enter(3)` and then `enter('topics')` give `topics[3]`. */
   enter(step: string | number): void {
     this.path = joinPath(step, this.path)
     this.message = `${this.path}: ${this.reason}`
   }
 }
 
-/** The lists of a message are longer than its reader allows, so it may be valid. */
+/** Thrown when a message has more array elements than the reader allows. The message may still be valid. */
 export class TooManyElementsError extends DecodeError {}
 
 /**
- * A value that cannot be encoded in the requested version: a field that does not exist in it has another value than its fallback, a number
- * is out of range, or a field must not be null. This is a bug of the caller, and is thrown before anything is sent.
+ * Thrown when a value cannot be encoded in the requested version: it sets a field that the version lacks, has a number
+ * out of range, or has a forbidden null. This is a bug in the caller, and is thrown before anything is sent.
  */
 export class EncodeError extends Error {
   override readonly name = 'EncodeError'
@@ -48,7 +48,7 @@ export class EncodeError extends Error {
 /** The value needs a field that the requested version lacks. */
 export class AbsentFieldError extends EncodeError {}
 
-/** Adds a part of the path to an error of this package, and returns the error; returns other errors unchanged. */
+/** Prepends a step to the path of a DecodeError or EncodeError, and returns it. Other errors are returned unchanged. */
 export function prependPath(error: unknown, step: string | number): unknown {
   if (error instanceof DecodeError || error instanceof EncodeError) error.enter(step)
   return error

@@ -31,12 +31,12 @@ export function tagged<T>(tag: number, min: number, type: Type<T>, fallback: NoI
   return Object.freeze({ ...since(min, type, fallback), tag })
 }
 
-/** Allows to omit the value in versions without the field, because nothing depends on it. */
+/** Marks a field whose value can safely be dropped when encoding a version that lacks the field. */
 export function ignorable<T>(field: Field<T>): Field<T> {
   return Object.freeze({ ...field, ignorable: true })
 }
 
-/** Frozen, because all decoded values share the fallbacks. */
+/** Freezes a fallback value recursively, because all decoded values share it. */
 function deepFreeze<T>(value: T): T {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value
   for (const inner of Object.values(value)) deepFreeze(inner)

@@ -30,6 +30,6 @@ export {
 } from './sequences.ts'
 export { decodeInSteps, encodedList } from './steps.ts'
 export { nullableStruct, struct } from './struct.ts'
-// The declarations that the build infers for other packages name some of these.
+// These types are exported because the generated declaration files of other packages refer to some of them.
 export type { Binding, Codec, Field, FieldMap, StructOf, Type, TypeKind, Typed, TypeOf } from './type.ts'
 export { Writer } from './writer.ts'

@@ -14,13 +14,13 @@ export interface Schema<T> extends Typed<T> {
   /** The first flexible version; null if there is none. */
   readonly flexible: number | null
   readonly fields: FieldMap
-  /** The codec of a version, created when it is used first. Throws `RangeError` for an undeclared version. */
+  /** Returns the codec for a version, creating it on first use. Throws `RangeError` for an undeclared version. */
   codec(version: number): Codec<T>
 }
 
 /** A message of the protocol. */
 export interface Message<T> extends Schema<T> {
-  /** The number of its API; null if it is not a request or response. */
+  /** The API key, or null if the message is not a request or response. */
   readonly key: number | null
 }
 

@@ -70,15 +70,15 @@ export const float64: Type<number> = fixed('float64', {
   write: (writer, value) => writer.float64(value),
 })
 
-/** Sixteen bytes, as text (see `Uuid` of base). */
+/** A 16-byte UUID, represented as a string (see `Uuid` in the base package). */
 export const uuid: Type<Uuid> = fixed('uuid', { minBytes: 16, read: readUuid, write: writeUuid })
 
 const ZERO_BYTES = new Uint8Array(16)
-/** Ids repeat: requests name the same topics again and again, and the partitions of a cluster a few log directories. */
+/** The size of the UUID caches. The same topic IDs and log directory IDs appear in messages again and again. */
 const RECENT_IDS = 1024
-/** By a few bits of the bytes. */
+/** Recently decoded UUIDs, indexed by a few bits of their bytes. */
 const recentlyRead: (KnownId | undefined)[] = Array.from({ length: RECENT_IDS })
-/** By a few bits of the text. */
+/** Recently encoded UUIDs, indexed by a few bits of their text. */
 const recentlyWritten: (KnownId | undefined)[] = Array.from({ length: RECENT_IDS })
 
 interface KnownId {

@@ -5,8 +5,8 @@ import { decodeUtf8 } from './utf8.ts'
 /** Limits for the memory that decoding needs. */
 export interface DecodeLimits {
   /**
-   * The total number of array elements and tagged fields, including nested ones. An element of two bytes becomes an object of a
-   * hundred, so a valid frame could otherwise need fifty times its size in memory.
+   * The maximum number of array elements and tagged fields, including nested ones. A 2-byte element decodes to a
+   * 100-byte object, so without a limit a valid frame could take 50 times its size in memory.
    */
   readonly maxElements: number
 }
@@ -150,7 +150,7 @@ export class Reader {
   }
 }
 
-/** Without a DataView, because creating one costs as much as decoding a small request. */
+/** Reads an int32 without a DataView, because creating one costs as much as decoding a small request. */
 function int32At(bytes: Uint8Array, at: number): number {
   const b = bytes as readonly number[] & Uint8Array
   return (b[at]! << 24) | (b[at + 1]! << 16) | (b[at + 2]! << 8) | b[at + 3]!

@@ -6,9 +6,9 @@ import { Reader } from './reader.ts'
 import type { FieldMap, StructOf } from './type.ts'
 import { Writer } from './writer.ts'
 
-/** The declaration of all versions of a record in the log of the metadata, of groups or of transactions. */
+/** The declaration of all versions of a record in the metadata, group or transaction log. */
 export interface RecordSchema<T, N extends string = string> extends Schema<T> {
-  /** Unique among the records of a log. A number must never be reused. */
+  /** The record type's number. It is unique within a log, and must never be reused. */
   readonly type: number
   readonly name: N
 }
@@ -93,8 +93,8 @@ export function decodeVersioned<T>(
 }
 
 /**
- * Encodes the record type as an int16, then the key in its only version, as in Kafka's logs of groups and transactions,
- * where this type is called a version.
+ * Encodes a key for Kafka's group and transaction logs: the record type as an int16, then the key, which has only one
+ * version. Kafka calls this type the key's version.
  */
 export function encodeKey<T>(schema: RecordSchema<T>, value: T): Uint8Array {
   const writer = new Writer()

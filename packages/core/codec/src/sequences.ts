@@ -60,12 +60,12 @@ export function nullableArray<T>(element: Type<T>): Type<readonly T[] | null> {
   return nullable(array(element))
 }
 
-/** A type that is encoded with its length before it. */
+/** A length-prefixed type. */
 interface Sequence<T> {
-  /** The size of the length in versions that are not flexible: 2 for an int16, 4 for an int32. */
+  /** The size of the length prefix in non-flexible versions: 2 for an int16, 4 for an int32. */
   readonly widthBytes: 2 | 4
   readonly minBytes: 0
-  /** Reads the content after a length of at least 0. */
+  /** Reads the content that follows a non-negative length prefix. */
   read(reader: Reader, length: number): T
   /** Writes the length and the content. */
   write(writer: Writer, value: T, compact: boolean): void
@@ -130,7 +130,7 @@ function nullCodec<T>(sequence: Sequence<T>, { flexible }: Binding): Codec<T | n
   }
 }
 
-/** The length before a sequence; -1 for null. */
+/** Reads a length prefix. Returns -1 for null. */
 export function readLength(reader: Reader, flexible: boolean, width: 2 | 4): number {
   if (flexible) return reader.uvarint() - 1
   return width === 2 ? reader.int16() : reader.int32()

@@ -11,7 +11,7 @@ import type { Binding, Codec, FieldMap, Type } from './type.ts'
 /** An array of structs in one version. */
 interface List {
   readonly element: Codec<unknown>
-  /** Null if the elements contain no such arrays. */
+  /** The plan for each element, or null if the elements contain no arrays of structs. */
   readonly inner: Plan | null
 }
 
@@ -23,7 +23,10 @@ interface Plan {
 
 const PLANS = new WeakMap<Schema<unknown>, Plan[]>()
 
-/** An empty list for an array of structs. `path` has the names of the arrays that lead to it, such as `topics` and `partitions`. */
+/**
+ * Creates an empty `EncodedList` for an array of structs. `path` locates the array, for example
+ * `['topics', 'partitions']`.
+ */
 export function encodedList<T>(schema: Schema<unknown>, version: number, path: readonly string[]): EncodedList<T> {
   let plan: Plan | null = planFor(schema, version)
   let list: List | undefined

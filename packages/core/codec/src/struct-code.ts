@@ -1,4 +1,5 @@
-// The two ways to read and write the fields of a struct. They must give the same values, bytes and errors.
+// Reads and writes structs in two ways: interpreted, and with generated code. Both must give the same values, bytes and
+// errors.
 import { LIMITS } from '@millrace/base'
 import { AbsentFieldError, EncodeError, prependPath } from './errors.ts'
 import { sameValue } from './fields.ts'
@@ -19,7 +20,7 @@ export interface AbsentField {
   readonly fallback: unknown
 }
 
-/** A struct in one version. */
+/** The field layout of one version of a struct. */
 export interface Layout {
   /** All fields in the order of their declaration, with their fallbacks. */
   readonly blank: Value
@@ -28,7 +29,7 @@ export interface Layout {
   /** The fields that the version lacks and that must have their fallback. */
   readonly absent: readonly AbsentField[]
   readonly tags: readonly TaggedField[]
-  /** Null if the version is not flexible. */
+  /** The codec of the tagged fields, or null if the version is not flexible. */
   readonly section: TagSection | null
 }
 
@@ -37,7 +38,9 @@ interface StructCode {
   readonly write: (writer: Writer, value: Value) => void
 }
 
-/** Begins with loops, and replaces them by generated functions once the struct is used often. */
+/**
+ * Returns a codec that interprets the layout at first, and switches to generated code once the struct is used often.
+ */
 export function layoutCodec(layout: Layout, minBytes: number): Codec<Value> {
   const loops = interpret(layout)
   let uses = 0
@@ -80,8 +83,8 @@ function interpret({ blank, present, absent, section }: Layout): StructCode {
 }
 
 /**
- * Generates functions that name each field, so that V8 optimizes them for the one shape of this struct. Their source has nothing but the
- * quoted names of the declaration. Returns null where code generation from strings is forbidden.
+ * Generates functions that access each field by name, so that V8 can optimize them for this struct's shape. Only the
+ * quoted field names are inserted into the source. Returns null if the runtime forbids code generation from strings.
  */
 function compile(layout: Layout): StructCode | null {
   const scope = { ...layout, located: prependPath, isSet, checkStruct, checkAbsent }
@@ -119,7 +122,7 @@ function writeSource({ present, absent, tags, section }: Layout): string {
     ${section === null ? '' : `if (${hasTags}) section.write(writer, value); else writer.uint8(0)`}`
 }
 
-/** One statement for each field. An error gets the name of its field. */
+/** Generates one statement per field, wrapped so that an error reports the field's name. */
 function forEachField(fields: readonly BoundField[], statement: (at: number, quotedName: string) => string): string {
   const steps = fields.map(({ name }, at) => `at = ${at}; ${statement(at, quote(name))};`)
   return `let at; try { ${steps.join('')} } catch (error) { throw located(error, present[at].name) }`

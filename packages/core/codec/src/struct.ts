@@ -92,7 +92,7 @@ function nullStruct<T>(codec: Codec<T>, tagged: boolean): Codec<T | null> {
 function checkFields(fields: FieldMap): void {
   const tags = new Set<number>()
   for (const [name, declared] of Object.entries(fields)) {
-    // JavaScript would move names that are integers to the front.
+    // JavaScript orders integer keys first, which would change the field order.
     assert(!/^\d/.test(name), `the field name ${name} begins with a digit`)
     if (declared.kind !== 'field' || declared.tag === null) continue
     assert(!tags.has(declared.tag), `tag ${declared.tag} is used twice`)

@@ -12,7 +12,7 @@ export interface TaggedField {
   readonly fallback: unknown
 }
 
-/** The end of every struct of a flexible version (KIP-482). */
+/** The tagged fields at the end of every struct in a flexible version (KIP-482). */
 export interface TagSection {
   read(reader: Reader, into: Record<string, unknown>): void
   write(writer: Writer, value: Record<string, unknown>): void

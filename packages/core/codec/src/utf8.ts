@@ -1,7 +1,7 @@
 import { DecodeError, EncodeError } from './errors.ts'
 
-// This package is compiled without the types of Node and browsers, so the two classes that all
-// of them have are declared here, as far as they are used.
+// This package is compiled without Node or DOM types, so declare the parts of `TextDecoder` and `TextEncoder` that it
+// uses.
 declare const TextDecoder: new (
   label: 'utf-8',
   options: { fatal: true; ignoreBOM: true },
@@ -30,7 +30,7 @@ function isAscii(bytes: Uint8Array, from: number, to: number): boolean {
   return true
 }
 
-/** Decodes eight characters per call, because V8 must flatten concatenated strings later. */
+/** Decodes ASCII eight characters at a time. This saves concatenations, which V8 would have to flatten later. */
 function asciiText(bytes: Uint8Array, from: number, to: number): string {
   const b = bytes as readonly number[] & Uint8Array
   let text = ''

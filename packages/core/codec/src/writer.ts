@@ -30,12 +30,15 @@ export class Writer {
   private doneBytes = 0
   private buffer: Uint8Array<ArrayBuffer>
   private view: DataView
-  /** The start of the present part in `buffer`. */
+  /** The start of the current part in `buffer`. */
   private from: number
   private at: number
   /** The end of this writer's memory in `buffer`, which other writers share. */
   private end: number
-  /** Inside a tagged field everything is copied, because the size is inserted before it afterwards. */
+  /**
+   * The nesting depth of tagged fields. Inside one, all bytes are copied, because the size prefix is inserted
+   * afterwards.
+   */
   private depth = 0
 
   constructor() {
@@ -54,7 +57,10 @@ export class Writer {
     return this.doneBytes + this.at - this.from
   }
 
-  /** Reserves capacity for about this many bytes with one allocation. Each one can cost a step of the garbage collector. */
+  /**
+   * Reserves about `length` bytes in a single allocation, because each allocation can trigger a garbage collection
+   * step.
+   */
   ensureCapacity(length: number): void {
     this.at = this.reserve(length)
   }
@@ -151,7 +157,7 @@ export class Writer {
     this.doneBytes += bytes.length
   }
 
-  /** Begins a section with its size as a varint before it; returns the argument for {@link endSized}. */
+  /** Begins a section that is prefixed with its size as a varint. Pass the result to {@link endSized}. */
   beginSized(): number {
     this.depth++
     return this.reserve(1) + 1 - this.from

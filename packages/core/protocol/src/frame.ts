@@ -8,14 +8,14 @@ import { ApiVersionsApi } from './messages/18-api-versions.ts'
 import type { ApiVersionsResponse } from './messages/18-api-versions.ts'
 
 /**
- * Higher than for requests: a response may list every partition of a large cluster, and a client trusts the broker that it chose. A
- * partition with five replicas is 11 elements, and more while replicas are offline.
+ * Responses have a higher limit than requests, because they may list every partition of a large cluster, and a client
+ * trusts its broker. A partition with five replicas counts as 11 elements, or more while replicas are offline.
  */
 const RESPONSE_LIMITS: DecodeLimits = { maxElements: 20_000_000 }
 
 /**
- * The maximum number of array elements in a request, nested ones included. Kafka's tools name all groups or topics that a broker has in one request. Every element
- * keeps the broker busy for some microseconds.
+ * The maximum number of array elements in a request, including nested ones. Each costs the broker a few microseconds.
+ * The limit must still let Kafka's tools list all of a broker's groups or topics in one request.
  */
 export const MAX_REQUEST_ELEMENTS = 100_000
 const REQUEST_LIMITS: DecodeLimits = { maxElements: MAX_REQUEST_ELEMENTS }
@@ -23,7 +23,7 @@ const REQUEST_LIMITS: DecodeLimits = { maxElements: MAX_REQUEST_ELEMENTS }
 /** A received request. The value has the type of `header.api.request`. */
 export interface DecodedRequest {
   readonly header: RequestHeader
-  /** Null when `header.supported` is false, and with a `refusal`. */
+  /** The request body, or null if `header.supported` is false or `refusal` is set. */
   readonly value: unknown
   /** Set if the request is valid so far, but has more than {@link MAX_REQUEST_ELEMENTS}. */
   readonly refusal: DecodeError | null
@@ -137,7 +137,7 @@ function responseVersion(api: Api, version: number, frame: Uint8Array): number {
   return errorCode === ErrorCode.UNSUPPORTED_VERSION ? 0 : version
 }
 
-/** The parts of a writer that began with four bytes for the length of the frame, which are filled in. */
+/** Fills in the frame length, for which the writer reserved its first four bytes, and returns the frame's parts. */
 export function finishFrame(writer: Writer): Uint8Array[] {
   const length = writer.size - 4
   if (length > 0x7fff_ffff) throw new EncodeError(`a frame of ${length} bytes is longer than the protocol allows`)

@@ -13,22 +13,25 @@ export interface RequestHeader {
   readonly correlationId: number
   readonly clientId: string | null
   /**
-   * False only for ApiVersions in an unsupported version: the response then is `encodeUnsupportedApiVersions` (KIP-511), and the body
-   * must not be decoded. Every other unsupported request is a DecodeError.
+   * False only for an unsupported version of ApiVersions. In that case, do not decode the body, and respond with
+   * `encodeUnsupportedApiVersions` (KIP-511). Any other unsupported request is a DecodeError.
    */
   readonly supported: boolean
   /** The start of the body in the frame. */
   readonly bodyAt: number
 }
 
-/** 2 for the flexible versions of an API, which have a tag section, else 1. Only ControlledShutdown, which Kafka removed, had version 0. */
+/**
+ * Returns the request header version: 2 (with a tag section) for flexible API versions, otherwise 1. Only
+ * ControlledShutdown, which Kafka has removed, used version 0.
+ */
 export function requestHeaderVersion(api: Api, version: number): 1 | 2 {
   return isFlexible(api, version) ? 2 : 1
 }
 
 /**
- * 1 for the flexible versions of an API, else 0. Always 0 for ApiVersions, because a client must be able to read its response before
- * it knows the versions of the broker.
+ * Returns the response header version: 1 for flexible API versions, otherwise 0. ApiVersions always uses 0, because a
+ * client must read that response before it knows the broker's versions.
  */
 export function responseHeaderVersion(api: Api, version: number): 0 | 1 {
   return isFlexible(api, version) && api.key !== ApiVersionsApi.key ? 1 : 0

@@ -1,4 +1,4 @@
-// Codecs with generated functions are compared with those that loop over the fields.
+// Checks that generated codecs behave exactly like interpreted ones.
 import { execFileSync } from 'node:child_process'
 import { LIMITS, overrideLimits } from '@millrace/base'
 import { decode, encodeToBytes, message } from '@millrace/codec'
@@ -11,12 +11,12 @@ import { anyValue } from './values.ts'
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 const WRONG_VALUES = [undefined, null, -1, 2 ** 60, 0.5, 'text', true, [], [null], {}, new Uint8Array(1)]
 
-/** The same declaration with codecs that were not used yet. */
+/** Returns a copy of the declaration with fresh, unused codecs. */
 function unused({ name, versions, flexible, fields }: Schema<unknown>): Schema<unknown> {
   return message({ name, versions, fields, ...(flexible !== null && { flexible }) })
 }
 
-/** The result with the order of its keys, or the error. */
+/** Returns the result of `run` (including its key order) or its error, as comparable text. */
 function outcome(interpretedStructUses: number, run: () => unknown): string {
   using _ = overrideLimits({ interpretedStructUses })
   try {
@@ -26,7 +26,7 @@ function outcome(interpretedStructUses: number, run: () => unknown): string {
   }
 }
 
-/** Replaces one part of the value, to which the choices lead. */
+/** Corrupts one nested part of the value. The choices select which part. */
 function spoiled(value: unknown, [choice = 0, ...rest]: readonly number[]): unknown {
   const keys = typeof value === 'object' && value !== null && !(value instanceof Uint8Array) ? Object.keys(value) : []
   const key = rest.length === 0 ? undefined : keys[choice % keys.length]

@@ -35,8 +35,8 @@ interface KafkaMessage {
 }
 
 /**
- * Fields that Millrace leaves out when it encodes an older version, while Kafka refuses to: a broker sets them for every version, and
- * clients can do without them.
+ * Fields that Millrace silently drops when encoding an older version, where Kafka would throw. A broker sets them
+ * regardless of the version, and clients do not need them.
  */
 const DROPPED_ON_PURPOSE = new Set([
   'ProduceResponse.responses.partitionResponses.currentLeader',
@@ -52,7 +52,10 @@ const DROPPED_ON_PURPOSE = new Set([
 /** Tagged fields that Kafka does not have. */
 const OWN_FIELDS = new Set(['DescribeLogDirsResponse.results.topics.partitions.remote'])
 
-/** Our declaration of a message as lines, to compare with the same lines made from Kafka's schema. */
+/**
+ * One line of a message's description. Our declaration and Kafka's schema are both converted to such lines for
+ * comparison.
+ */
 type Line = string
 
 function kafkaSchema(name: string): KafkaMessage {

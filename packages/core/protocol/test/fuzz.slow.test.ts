@@ -68,7 +68,7 @@ describe(`recorded frames, damaged (seed ${SEED})`, () => {
       }
     expect(refused).toBeGreaterThan(frames.length)
     expect(decoded).toBeGreaterThan(frames.length)
-    // Allocating memory for a false length would need gigabytes.
+    // Memory would have grown by gigabytes if the decoder had trusted a corrupted length.
     expect(process.memoryUsage().rss - before).toBeLessThan(400 * 1024 * 1024)
   })
 

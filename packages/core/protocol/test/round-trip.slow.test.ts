@@ -70,7 +70,7 @@ describe('frames', () => {
     )
     fc.assert(
       fc.property(any, fc.integer(), ([{ api, version }, value], correlationId) => {
-        // With UNSUPPORTED_VERSION a client decodes version 0, which has no other field of the response.
+        // Skip UNSUPPORTED_VERSION: a client decodes such a response as version 0, which lacks the other fields.
         fc.pre((value as { errorCode?: number }).errorCode !== 35)
         const frame = Buffer.concat(encodeResponse(api, version, correlationId, value))
         expect(frame.readInt32BE(0)).toBe(frame.length - 4)

@@ -15,8 +15,8 @@ export function wholeBatchBytes(bytes: Uint8Array, at: number): number {
 }
 
 /**
- * The complete batches of `bytes` as views, in order. Stops without an error at an incomplete batch, which a fetch response may have at its
- * end, and at invalid bytes. To detect that, compare the sum of the lengths.
+ * Returns views of the complete batches in `bytes`, in order. Stops silently at invalid bytes or at a partial batch,
+ * such as at the end of a fetch response. To detect that, compare the views' total length with `bytes.length`.
  */
 export function splitBatches(bytes: Uint8Array): Uint8Array[] {
   const batches: Uint8Array[] = []
@@ -28,7 +28,7 @@ export function splitBatches(bytes: Uint8Array): Uint8Array[] {
   }
 }
 
-/** The records section of the complete batch at `at`, as it is stored and possibly compressed; a view. */
+/** Returns a view of the records section of the complete batch at `at`. The section may be compressed. */
 export function recordsSection(bytes: Uint8Array, at: number): Uint8Array {
   return bytes.subarray(at + BATCH_HEADER_BYTES, at + batchBytes(bytes, at))
 }

@@ -8,10 +8,10 @@ import { RecordReader } from './record-reader.ts'
 /** The limits of the topic and the request. Milliseconds and bytes; `LONG_MAX` or `Infinity` for no limit. */
 export interface ProduceLimits {
   readonly maxMessageBytes: number
-  /** For each record of a compressed batch; undefined for no limit. */
+  /** The size limit for each record of a compressed batch, or undefined for no limit. */
   readonly maxDecompressedMessageBytes?: number | undefined
   readonly segmentBytes: number
-  /** `cleanup.policy` contains compact: every record needs a key. */
+  /** Whether the topic is compacted, in which case every record needs a key. */
   readonly compacted: boolean
   readonly timestampType: 'CreateTime' | 'LogAppendTime'
   readonly timestampBeforeMaxMs: number
@@ -110,8 +110,9 @@ function checkProducer(records: Uint8Array): BatchVerdict | null {
 }
 
 /**
- * Checks only the timestamp type, because the broker replaces `maxTimestamp` by the largest timestamp of the records, or by the time of the
- * append. A topic with CreateTime accepts a batch with type LogAppendTime if it has a timestamp, as Kafka does.
+ * Checks the batch's timestamp type. As in Kafka, a CreateTime topic accepts a LogAppendTime batch if it has a
+ * timestamp. `maxTimestamp` needs no further check, because the broker replaces it with the largest record timestamp or
+ * the append time.
  */
 function checkTimestampType(records: Uint8Array, limits: ProduceLimits): BatchVerdict | null {
   if (!header.isLogAppendTime(records, 0)) return null

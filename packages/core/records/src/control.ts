@@ -26,7 +26,7 @@ export interface Marker {
   readonly producerId: number
   readonly producerEpoch: number
   readonly coordinatorEpoch: number
-  /** Milliseconds. */
+  /** The timestamp in milliseconds. */
   readonly timestamp: number
 }
 

@@ -2,7 +2,7 @@ import { crc32c as native } from '@node-rs/crc32'
 
 type Checksum = (bytes: Uint8Array, before?: number) => number
 
-/** Chosen at the first use: a bundled program may run where the package with native code is not installed. */
+/** The CRC implementation. It is chosen on first use, because a bundled program may run without the native package. */
 let checksum: Checksum = (bytes, before) => {
   try {
     native(new Uint8Array(1))
@@ -15,11 +15,11 @@ let checksum: Checksum = (bytes, before) => {
 
 const POLYNOMIAL = 0x82f63b78
 const BITS = 8
-/** For so few bytes, the call to native code costs more than it saves. */
+/** Up to this length, JavaScript is faster than a call into native code. */
 const SHORT_BYTES = 192
 let table: Uint32Array | null = null
 
-/** The same in JavaScript, which takes several times as long. */
+/** CRC-32C in pure JavaScript, several times slower than the native version. */
 export function portableCrc32c(bytes: Uint8Array, before = 0, from = 0, to: number = bytes.length): number {
   table ??= Uint32Array.from({ length: 2 ** BITS }, (_, byte) => {
     let rest = byte

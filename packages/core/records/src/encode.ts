@@ -7,7 +7,7 @@ const text = new TextEncoder()
 
 /** A record to be written. `offsetDelta` is by default its position in the batch; after compaction it can be larger. */
 export interface NewRecord {
-  /** Milliseconds. */
+  /** The timestamp in milliseconds. */
   readonly timestamp: number
   readonly key: Uint8Array | null
   readonly value: Uint8Array | null
@@ -29,8 +29,8 @@ export interface BatchOptions extends Partial<
   /** The compression level of gzip or zstd; their own default if absent. */
   readonly level?: number
   /**
-   * Timestamps are stored as differences to this value, by default the first record's timestamp. With `deleteHorizon` it is the delete
-   * horizon.
+   * The base of the records' timestamp deltas. Defaults to the first record's timestamp. If `deleteHorizon` is set,
+   * this is the delete horizon.
    */
   readonly baseTimestamp?: number
 }
@@ -130,7 +130,7 @@ function writeRecord(into: Uint8Array, at: number, record: NewRecord, deltas: De
   return at
 }
 
-/** ASCII needs no encoder, which would allocate a buffer outside the heap. */
+/** Writes a string. ASCII text bypasses the encoder, which would allocate an off-heap buffer. */
 function writeText(into: Uint8Array, at: number, value: string): number {
   if (utf8Bytes(value) !== value.length) return writeNullable(into, at, text.encode(value))
   at = writeVarint(into, at, value.length)
@@ -146,8 +146,8 @@ function writeNullable(into: Uint8Array, at: number, bytes: Uint8Array | null): 
 }
 
 /**
- * Makes a batch from a header and a records section, which is already compressed. Copies `section`. Without records the batch is not marked
- * as compressed, whatever `options` say: clients would decompress the empty section, and fail.
+ * Builds a batch from header fields and a copy of an already compressed records section. An empty batch is never marked
+ * as compressed, because clients would fail to decompress its empty section.
  */
 export function assembleBatch(encoded: EncodedRecords, section: Uint8Array, options: BatchOptions = {}): Uint8Array {
   const batch = new Uint8Array(BATCH_HEADER_BYTES + section.length)
@@ -164,8 +164,8 @@ export function assembleBatch(encoded: EncodedRecords, section: Uint8Array, opti
 }
 
 /**
- * Encodes one record batch (magic 2). Without records it makes an empty batch, as compaction leaves it; then `lastOffsetDelta` must be
- * given.
+ * Encodes one record batch (magic 2). With no records, the result is an empty batch like those that compaction leaves,
+ * and `lastOffsetDelta` is required.
  */
 export function encodeBatch(records: readonly NewRecord[], options: BatchOptions = {}): Uint8Array {
   assert(records.length > 0 || options.lastOffsetDelta !== undefined, 'an empty batch needs a lastOffsetDelta')

@@ -10,7 +10,7 @@ import {
   writeBatchHeader,
 } from './header.ts'
 
-/** The offsets of batches that compaction removed, from first to last, all of one leader epoch. */
+/** An inclusive range of offsets that compaction removed, all from one leader epoch. */
 export interface Gap {
   readonly baseOffset: number
   readonly lastOffset: number
@@ -18,8 +18,9 @@ export interface Gap {
 }
 
 /**
- * Encodes a batch without records and producer. It replaces the batches that compaction removed, so that the batches of a log follow each
- * other without a hole. Kafka and its clients know such empty batches from Kafka's own compaction.
+ * Encodes a gap batch, which has no records and no producer. It stands in for batches that compaction removed, so that
+ * a log's batches stay contiguous. Kafka and its clients accept it, because Kafka's compaction also leaves empty
+ * batches.
  */
 export function encodeGap({ baseOffset: base, lastOffset: last, leaderEpoch: epoch }: Gap): Uint8Array {
   const batch = new Uint8Array(BATCH_HEADER_BYTES)
@@ -39,7 +40,7 @@ export function isGap(bytes: Uint8Array, at: number): boolean {
   return recordCount(bytes, at) === 0 && producerId(bytes, at) === NONE && !isControl(bytes, at)
 }
 
-/** The part from `from` on of the gap at `at`, which must contain `from`. */
+/** Returns the gap batch at position `at`, shortened to start at offset `from`. The gap must contain that offset. */
 export function restOfGap(bytes: Uint8Array, at: number, from: number): Uint8Array {
   const base = Math.max(from, baseOffset(bytes, at))
   return encodeGap({ baseOffset: base, lastOffset: lastOffset(bytes, at), leaderEpoch: leaderEpoch(bytes, at) })

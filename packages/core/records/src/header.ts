@@ -4,13 +4,16 @@ import type { Codec } from '@millrace/base'
 import { crc32c } from './crc.ts'
 import { readInt16, readInt32, readInt64, readUint32, writeInt16, writeInt32, writeInt64 } from './integers.ts'
 
-/** Bytes of the base offset and the length field, which the length does not include. */
+/** The size of the base offset and length fields, which a batch's length does not count. */
 export const LOG_OVERHEAD = 12
 /** Bytes of a batch before its records. */
 export const BATCH_HEADER_BYTES = 61
 /** The only batch format in use since Kafka 0.11. */
 export const MAGIC = 2
-/** The producer id, epoch and sequence of a batch that is not idempotent, and the leader epoch before a leader sets it. */
+/**
+ * The "unset" value for the producer ID, epoch and sequence of a non-idempotent batch, and for a leader epoch that is
+ * not yet assigned.
+ */
 export const NONE = -1
 
 const CRC_FROM = 21
@@ -21,7 +24,7 @@ const DELETE_HORIZON_BIT = 0x40
 const CODEC_BITS = 0x07
 const CODECS: readonly Codec[] = ['none', 'gzip', 'snappy', 'lz4', 'zstd']
 
-/** The offset of the first record, also if compaction has removed it. */
+/** The offset of the first record, even if compaction has removed it. */
 export function baseOffset(bytes: Uint8Array, at: number): number {
   return readInt64(bytes, at)
 }
@@ -77,19 +80,19 @@ export function lastOffset(bytes: Uint8Array, at: number): number {
 export function nextOffset(bytes: Uint8Array, at: number): number {
   return lastOffset(bytes, at) + 1
 }
-/** Milliseconds. The records have differences to this value. */
+/** The base of the records' timestamp deltas, in milliseconds. */
 export function baseTimestamp(bytes: Uint8Array, at: number): number {
   return readInt64(bytes, at + 27)
 }
-/** Milliseconds: the largest timestamp of the batch; -1 for none. */
+/** The largest timestamp in the batch, in milliseconds, or -1 if there is none. */
 export function maxTimestamp(bytes: Uint8Array, at: number): number {
   return readInt64(bytes, at + 35)
 }
-/** -1 when the producer is not idempotent. */
+/** The producer ID, or -1 if the producer is not idempotent. */
 export function producerId(bytes: Uint8Array, at: number): number {
   return readInt64(bytes, at + 43)
 }
-/** -1 when the producer is not idempotent. */
+/** The producer epoch, or -1 if the producer is not idempotent. */
 export function producerEpoch(bytes: Uint8Array, at: number): number {
   return readInt16(bytes, at + 51)
 }
@@ -124,7 +127,7 @@ export function setBaseOffset(bytes: Uint8Array, at: number, offset: number): vo
 export function setLeaderEpoch(bytes: Uint8Array, at: number, epoch: number): void {
   writeInt32(bytes, at + 12, epoch)
 }
-/** Gives the batch log-append time: sets the bit, `maxTimestamp` and the CRC. */
+/** Switches the batch to LogAppendTime: sets the attribute bit and `maxTimestamp`, and updates the CRC. */
 export function setLogAppendTime(bytes: Uint8Array, at: number, nowMs: number): void {
   writeInt16(bytes, at + 21, attributes(bytes, at) | LOG_APPEND_BIT)
   setMaxTimestamp(bytes, at, nowMs)
@@ -141,7 +144,7 @@ export function clearDeleteHorizon(bytes: Uint8Array, at: number): void {
 export function clearCodec(bytes: Uint8Array, at: number): void {
   clearBit(bytes, at, CODEC_BITS)
 }
-/** Replaces the delete horizon by a usual base timestamp, and updates the CRC. */
+/** Replaces the delete horizon with an ordinary base timestamp, and updates the CRC. */
 export function replaceDeleteHorizon(bytes: Uint8Array, at: number, timestamp: number): void {
   writeInt64(bytes, at + 27, timestamp)
   clearBit(bytes, at, DELETE_HORIZON_BIT)
@@ -168,7 +171,7 @@ export function setProducer(
   writeInt32(bytes, at + 17, computeCrc(bytes, at))
 }
 
-/** Makes the batch one without a producer and a transaction, and updates the CRC. */
+/** Clears the batch's producer fields and transactional flag, and updates the CRC. */
 export function clearProducer(bytes: Uint8Array, at: number): void {
   writeInt16(bytes, at + 21, attributes(bytes, at) & ~TRANSACTIONAL_BIT)
   setProducer(bytes, at, { producerId: NONE, producerEpoch: NONE, baseSequence: NONE })
@@ -199,7 +202,7 @@ export interface BatchHeader {
   readonly recordCount: number
 }
 
-/** Writes the header of a batch. Its records section must already be in `batch`, which it fills. */
+/** Writes the header of a batch. The records section must already fill the rest of `batch`. */
 export function writeBatchHeader(batch: Uint8Array, header: BatchHeader): void {
   writeInt64(batch, 0, header.baseOffset ?? 0)
   writeInt32(batch, 8, batch.length - LOG_OVERHEAD)

@@ -39,7 +39,7 @@ export class RecordFilter {
     return this.kept.length
   }
 
-  /** Keeps the present record of the reader. */
+  /** Keeps the reader's current record. */
   keep(): void {
     const { raw, timestamp } = this.reader
     this.kept.push(raw)
@@ -70,7 +70,10 @@ export class RecordFilter {
     }
   }
 
-  /** If no remaining record has a timestamp, the batch has none either: a search by time would take it for that of its first record. */
+  /**
+   * The base timestamp of the filtered batch. It is -1 if no remaining record has a timestamp, because a search by time
+   * would mistake the old base for the first record's timestamp.
+   */
   private get currentBase(): number {
     const { batch } = this
     const isOther = isLogAppendTime(batch, 0) || hasDeleteHorizon(batch, 0)

@@ -16,7 +16,10 @@ import { VarintReader } from './varint.ts'
 const MIN_RECORD_BYTES = 7
 const MIN_HEADER_BYTES = 2
 const text = new TextDecoder()
-/** By length, the last header key that was decoded, if it is short and ASCII. The records of a topic usually have the same ones. */
+/**
+ * A cache of the last decoded header key of each length, for short ASCII keys. The records of a topic usually repeat
+ * the same keys.
+ */
 const lastKeys: string[] = Array.from({ length: 65 }, () => '')
 
 function headerKey(bytes: Uint8Array, at: number, length: number): string {
@@ -25,7 +28,8 @@ function headerKey(bytes: Uint8Array, at: number, length: number): string {
   if (length === lastKey.length) while (same < length && bytes[at + same] === lastKey.charCodeAt(same)) same++
   if (same === length && length > 0) return lastKey
   const key = text.decode(bytes.subarray(at, at + length))
-  // Text with a character for each byte has only ASCII and replacement characters, which equal no byte.
+  // A key with one character per byte is safe to cache. Each character is either ASCII or U+FFFD, which never matches a
+  // byte.
   if (key.length === length && length < lastKeys.length) lastKeys[length] = key
   return key
 }
@@ -39,7 +43,7 @@ export interface RecordHeader {
 /** One record with views into the batch's bytes. */
 export interface BatchRecord {
   readonly offset: number
-  /** Milliseconds. */
+  /** The timestamp in milliseconds. */
   readonly timestamp: number
   readonly key: Uint8Array | null
   readonly value: Uint8Array | null
@@ -53,7 +57,7 @@ export interface BatchRecord {
 export class RecordReader {
   /** Offset of the current record minus the batch's base offset. */
   offsetDelta = 0
-  /** Milliseconds. For a batch with log-append time this is the append time. */
+  /** The current record's timestamp in milliseconds. In a LogAppendTime batch, this is the append time. */
   timestamp = 0
   headerCount = 0
   /** The size of the current record, without its length prefix. */
@@ -155,7 +159,10 @@ export class RecordReader {
     return headers
   }
 
-  /** A key or value at this position of the section, or of the bytes if there is no section. */
+  /**
+   * Returns a view of a key or value. `at` is relative to the decompressed section if there is one, and otherwise to
+   * the batch's buffer.
+   */
   protected view(at: number, length: number): Uint8Array {
     return this.reader.bytes.subarray(at, at + length)
   }

@@ -12,14 +12,15 @@ import {
 } from './header.ts'
 
 /**
- * Repairs a complete batch that compaction by an earlier version left unreadable. Returns whether it did. There are two cases:
+ * Repairs a complete batch that compaction in an earlier release left unreadable. Returns whether it did. There are two
+ * cases:
  *
- * - A batch without records that is still marked as compressed. Clients decompress the empty section, and fail.
- * - A batch with a delete horizon beyond 2^63, because `delete.retention.ms` was the largest one. The overflow also turned the signs of the
- *   timestamp deltas around. So the records are read with timestamps that are mirrored at the largest one, which is as close as the
- *   header alone can bring them.
+ * - An empty batch that is still marked as compressed, which clients fail to decompress.
+ * - A delete horizon that overflowed 2^63 because `delete.retention.ms` had its maximum value. The overflow also
+ *   negated the timestamp deltas. Only the header is repaired, so the records' timestamps end up mirrored around the
+ *   largest one.
  *
- * A batch that does not match its CRC stays as it is, so that the damage is found.
+ * A batch with a CRC mismatch is left unchanged, so that the corruption is still detected.
  */
 export function repairCompacted(bytes: Uint8Array, at: number): boolean {
   const isEmpty = batchBytes(bytes, at) === BATCH_HEADER_BYTES && recordCount(bytes, at) === 0

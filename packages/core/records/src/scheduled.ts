@@ -5,48 +5,51 @@ import type { BatchRecord, RecordHeader } from './record-reader.ts'
 
 export const DELIVERY_HEADER_PREFIX = 'millrace-deliver-'
 
-/** The headers of the format. All values are text, except that of `key`. */
+/** The headers of a scheduled record. All values are text, except for `key`. */
 export const DELIVERY_HEADERS = {
   /** The due time, in milliseconds since the Unix epoch. */
   at: 'millrace-deliver-at',
-  /** Instead of `at`: the delay in milliseconds, from the timestamp of the record. */
+  /** An alternative to `at`: a delay in milliseconds, relative to the record's timestamp. */
   after: 'millrace-deliver-after',
   key: 'millrace-deliver-key',
   partition: 'millrace-deliver-partition',
-  /** The hash that selects the partition of the key at the delivery. */
+  /** The hash function that maps the key to a partition at delivery time. */
   partitioner: 'millrace-deliver-partitioner',
   timestamp: 'millrace-deliver-timestamp',
-  /** The delivered value is null. A null value in the schedule topic would cancel the record. */
+  /** Marks the delivered value as null. An actual null value in the schedule topic would cancel the record. */
   tombstone: 'millrace-deliver-tombstone',
 } as const
 
 export const MAX_DELAY_MS = 366 * 86_400_000
 export const MAX_SCHEDULE_ID_BYTES = 255
-/** In 1973. An earlier due time was given in seconds, or is a delay. */
+/** The earliest plausible due time (in 1973). A smaller number must be a time in seconds, or a delay. */
 const MIN_DUE_MS = 1e11
 
 const KEY_HASHES = ['murmur2', 'crc32', 'kafkajs-legacy'] as const
 type Field = keyof typeof DELIVERY_HEADERS
-/** The values of the headers. All records have one shape, because a scheduler that starts reads millions of them. */
+/**
+ * The values of the delivery headers. The object always has the same shape, for speed: a scheduler reads millions of
+ * records at startup.
+ */
 type Fields = Record<Field, Uint8Array | null>
 
 const FIELDS = new Map(Object.entries(DELIVERY_HEADERS).map(([field, name]) => [name as string, field as Field]))
 const NUMBERS: ReadonlySet<Field> = new Set(['at', 'after', 'partition', 'timestamp'])
 
-/** What is delivered for a record of a schedule topic, and when. */
+/** A parsed record of a schedule topic: what to deliver, and when. */
 export interface ScheduledRecord {
   readonly dueMs: number
   readonly key: Uint8Array | null
   readonly value: Uint8Array | null
-  /** Without those of the format. */
+  /** The headers to deliver, excluding the `millrace-deliver-*` headers. */
   readonly headers: readonly RecordHeader[]
   readonly partition: number | null
   readonly partitioner: (typeof KEY_HASHES)[number]
-  /** Null for the time of the delivery. */
+  /** The timestamp of the delivered record, or null to use the delivery time. */
   readonly timestamp: number | null
 }
 
-/** Reads a record of a schedule topic that is not a tombstone. Returns what is wrong with it, if it is invalid. */
+/** Parses a non-tombstone record of a schedule topic. Returns an error message if it is invalid. */
 export function readScheduled(record: Omit<BatchRecord, 'offset'>): ScheduledRecord | string {
   const idBytes = record.key?.length ?? 0
   if (idBytes === 0 || idBytes > MAX_SCHEDULE_ID_BYTES)
@@ -98,7 +101,7 @@ function fromFields(
   }
 }
 
-/** Which records a target accepts. A limit that is missing is not checked. */
+/** The limits that a target topic places on records. Omitted limits are not checked. */
 export interface DeliveryLimits {
   readonly partitions: number
   readonly isCompacted?: boolean
@@ -106,7 +109,7 @@ export interface DeliveryLimits {
   readonly timestampAfterMaxMs?: number
 }
 
-/** The state of a target when a record is scheduled for it. */
+/** The target topic's limits at the time when a record is scheduled. */
 export interface ScheduleLimits extends DeliveryLimits {
   readonly nowMs: number
 }
@@ -122,7 +125,7 @@ export function scheduleProblem(record: Omit<BatchRecord, 'offset'>, limits: Sch
   return deliveryProblem(scheduled, limits, Math.max(dueMs, limits.nowMs))
 }
 
-/** Why a target would reject a record at this time, apart from its size; null if it would not. */
+/** Returns why the target topic would reject the record now, or null if it would accept it. The size is not checked. */
 export function deliveryProblem(
   { key, partition, timestamp }: ScheduledRecord,
   limits: DeliveryLimits,
@@ -137,7 +140,7 @@ export function deliveryProblem(
   return -ageMs > timestampAfterMaxMs ? 'its timestamp is later than message.timestamp.after.max.ms allows' : null
 }
 
-/** NaN unless the bytes are 1 to 15 digits. */
+/** Parses 1 to 15 decimal digits. Returns NaN for anything else. */
 function decimal(bytes: Uint8Array): number {
   let value = bytes.length === 0 || bytes.length > 15 ? Number.NaN : 0
   for (const byte of bytes) value = byte >= 0x30 && byte <= 0x39 ? value * 10 + byte - 0x30 : Number.NaN

@@ -13,9 +13,9 @@ import {
 } from './header.ts'
 import { RecordReader } from './record-reader.ts'
 
-/** The limit for decompressed batches. For a larger batch its first offset is returned. */
+/** The maximum decompressed size of a batch to search. For a larger batch, the search returns its first offset. */
 const INFLATE_LIMIT_BYTES = 64 * 1024 * 1024
-/** Decides whether a record is the one that is searched for. */
+/** Returns whether a record matches the search. */
 export type RecordPredicate = (timestamp: number, offset: number) => boolean
 
 /** The record that a search by time has found. */
@@ -28,12 +28,14 @@ export interface TimestampHit {
 interface BatchSearch {
   readonly batch: Uint8Array
   readonly wanted: RecordPredicate
-  /** Whether the header proves that the batch has the record. */
+  /** Whether the header alone proves that the batch contains a matching record. */
   readonly isConfirmed: boolean
   readonly logStart: number
 }
 
-/** Finds the first wanted record of a batch. It never fails, and calls `done` at once unless the batch is compressed. */
+/**
+ * Finds the first matching record in a batch. Never fails. Calls `done` synchronously unless the batch is compressed.
+ */
 export function findRecord(
   compute: Compute,
   { batch, wanted, isConfirmed, logStart }: BatchSearch,
@@ -57,8 +59,8 @@ export function findRecord(
 }
 
 /**
- * Whether the records have timestamps but the header has no maximum. Older releases stored compressed batches as the producer sent them.
- * Then only the first record's timestamp is known, and later ones may be larger.
+ * Whether the header lacks `maxTimestamp` although the records have timestamps. This happens in compressed batches that
+ * older releases stored unmodified. Only the first record's timestamp is then known, and later ones may be larger.
  */
 export function hasUnknownMaximum(bytes: Uint8Array, at: number): boolean {
   const isCompressed = codec(bytes, at) !== 'none' && recordCount(bytes, at) > 0

@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import { InvalidBatch } from './errors.ts'
 
-/** The weight of the tenth byte of a varlong in the bits above the lowest 28. */
+/** The place value of a varlong's tenth byte, relative to bit 28. */
 const TENTH_BYTE = 2 ** 35
 
 /** Reads zig-zag varints from a buffer, one after another. Throws {@link InvalidBatch} at `end`, or if a number is too long. */
@@ -45,7 +45,7 @@ export class VarintReader {
     return value
   }
 
-  /** The same, rounded to the nearest number where it needs more than 53 bits. */
+  /** Like `varlong`, but rounds a value that needs more than 53 bits. */
   roundedVarlong(): number {
     let low = 0
     for (let shift = 0; shift < 28; shift += 7) {
@@ -53,7 +53,8 @@ export class VarintReader {
       low |= (byte & 0x7f) << shift
       if (byte < 0x80) return (low >>> 1) ^ -(low & 1)
     }
-    // The bits above the lowest 28. Together they may need more than the 53 bits of a double, one of which is the sign.
+    // Collect the bits above the lowest 28 separately. With its sign bit, the whole zig-zag value may not fit into a
+    // double's 53 bits.
     let high = 0
     for (let scale = 1; scale <= TENTH_BYTE; scale *= 128) {
       const byte = this.byte()
@@ -113,7 +114,7 @@ export function writeVarint(into: Uint8Array, at: number, value: number): number
 
 /** Writes a 64-bit zig-zag varint and returns the position after it; `value` is a safe integer. */
 export function writeVarlong(into: Uint8Array, at: number, value: number): number {
-  // The first byte has the sign and six bits, so that no number needs more bits than a double has.
+  // Write the sign and the lowest six bits first, so that no intermediate value exceeds the precision of a double.
   const magnitude = zigzagMagnitude(value)
   let rest = Math.floor(magnitude / 64)
   into[at++] = ((magnitude % 64) << 1) | (value < 0 ? 1 : 0) | (rest > 0 ? 0x80 : 0)

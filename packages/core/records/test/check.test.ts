@@ -32,7 +32,7 @@ const record = (timestamp = NOW, key: Uint8Array | null = Uint8Array.of(1)): New
 const batch = (options: BatchOptions = {}, ...records: NewRecord[]): Uint8Array =>
   encodeBatch(records.length === 0 ? [record(), record()] : records, options)
 
-/** Changes a batch and corrects its CRC, so that only the change can be an error. */
+/** Modifies a batch and recomputes its CRC, so that any error comes from the modification. */
 function changed(change: (bytes: Uint8Array) => void, bytes = batch()): Uint8Array {
   change(bytes)
   writeInt32(bytes, 17, computeCrc(bytes, 0))

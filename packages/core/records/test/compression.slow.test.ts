@@ -113,7 +113,7 @@ describe('data of other writers', () => {
     for (const block of [
       [5, 63 << 2, 0xfa, 0xff, 0xff, 0xff, 1, 2, 3, 4], // a literal of 2^32 - 5 bytes
       [5, 0, 97, (3 << 2) | 2, 0, 0], // distance 0
-      [5, 0, 97, (3 << 2) | 2, 2, 0], // distance beyond what is there
+      [5, 0, 97, (3 << 2) | 2, 2, 0], // distance beyond the output so far
       [200, 200, 200, 200, 15, 0, 97], // 4 GiB claimed by seven bytes
       [5, 0, 97], // less than claimed
     ])

@@ -17,8 +17,8 @@ import {
   splitBatches,
 } from '../src/index.ts'
 
-// A segment that Apache Kafka 4.3.1 wrote for librdkafka's and Java's producers, every codec in turn, and the records as kcat
-// printed them: offset, timestamp, key, value, headers.
+// The fixtures are a segment written by Apache Kafka 4.3.1, and its records as printed by kcat (offset, timestamp, key,
+// value, headers). The batches come from librdkafka and Java producers, using every codec.
 const golden = join(import.meta.dirname, 'golden')
 const segment = readFileSync(join(golden, 'kafka-4.3.segment'))
 const printed = readFileSync(join(golden, 'kafka-4.3.tsv'), 'utf8').trimEnd().split('\n')

@@ -12,7 +12,7 @@ const LIMIT = 1 << 20
 const TEXT = Buffer.from(Array.from({ length: 9 }, (_, i) => `line ${i ** 5} of a text ${'x'.repeat(i * i)}`).join())
 const { ZSTD_c_checksumFlag, ZSTD_c_contentSizeFlag } = constants
 
-/** A frame with this descriptor, and a valid checksum of it. */
+/** Builds an LZ4 frame with this descriptor and a valid header checksum. */
 function lz4Frame(descriptor: number[], rest: Iterable<number>): Uint8Array {
   return Uint8Array.from([4, 0x22, 0x4d, 0x18, ...descriptor, xxhash32(Uint8Array.from(descriptor)) >>> 8, ...rest])
 }
@@ -31,7 +31,7 @@ const WRITERS: [string, Codec, (bytes: Buffer) => Uint8Array][] = [
   ['zstd with a checksum', 'zstd', (bytes) => zstdCompressSync(bytes, { params: { [ZSTD_c_checksumFlag]: 1 } })],
 ]
 
-/** Literals and matches of many lengths and distances. */
+/** Generates data that compresses to literals and matches of many lengths and distances. */
 const content = fc
   .array(
     fc.tuple(
@@ -47,7 +47,7 @@ const isSame = (actual: Uint8Array | null, expected: Uint8Array): boolean =>
 
 describe.each(WRITERS)('%s in reused memory', (_, codec, write) => {
   const valid = write(TEXT)
-  /** What is accepted is what `inflate` returns, and the next batch is not affected. */
+  /** Whether any output for these bytes matches that of `inflate`, and the next batch is unaffected. */
   const isHarmless = (bytes: Uint8Array): boolean => {
     const borrowed = inflateBorrowed(codec, bytes, LIMIT)
     if (borrowed !== null && !isSame(borrowed, inflate(codec, bytes, LIMIT))) return false

@@ -7,7 +7,7 @@ import { framingProblem, inflate, inflateAsync, inflateStored, InvalidBatch } fr
 const frame = (text: string): Buffer => zstdCompressSync(text, { params: { [constants.ZSTD_c_checksumFlag]: 1 } })
 const SKIPPABLE = Buffer.of(0x53, 0x2a, 0x4d, 0x18, 2, 0, 0, 0, 7, 7)
 
-/** A broker checks a produced batch in this way. */
+/** Decompresses a batch the way a broker does when it validates a produce request. */
 async function inflateProduced(codec: 'zstd', bytes: Uint8Array, limit: number): Promise<Uint8Array> {
   const problem = framingProblem(codec, bytes)
   if (problem !== null) throw new InvalidBatch(ErrorCode.INVALID_RECORD, problem)

@@ -1,12 +1,15 @@
 import { setImmediate } from 'node:timers/promises'
 import { concatChunks } from './parts.ts'
 
-/** Node reads up to 2 MiB from each socket in one turn of the event loop, and each step of every other request would wait for that. */
+/**
+ * How many bytes of a body are read per event loop turn. Node would read up to 2 MiB per socket, delaying all other
+ * requests.
+ */
 const TURN_BYTES = 128 * 1024
 
 /** The body of a response. */
 export interface Body {
-  /** How many bytes have arrived. Reading stops once they are more than expected, and `content` is then invalid. */
+  /** The number of bytes received. If it exceeds the expected size, reading has stopped and `content` is invalid. */
   readonly bytes: number
   readonly content: Uint8Array
 }
@@ -23,7 +26,10 @@ export async function readAll(body: AsyncIterable<Uint8Array>, maxBytes = Infini
   return { bytes, content: await concatChunks(chunks) }
 }
 
-/** Reads a body in small steps. It keeps none of the socket's buffers, so the collections of the young generation free them. */
+/**
+ * Reads a body into `into` in small steps. It retains none of the socket's buffers, so minor garbage collections can
+ * free them.
+ */
 export async function readInto(body: AsyncIterable<Uint8Array>, into: Uint8Array): Promise<Body> {
   let bytes = 0
   let pausedAt = 0

@@ -17,7 +17,7 @@ const PART_BYTES = 8 * 2 ** 20
 const PARTS_IN_FLIGHT = 2
 const CLEANUP_MS = 5_000
 
-/** The objects below a prefix, through a client of `createClient`. Calls reject with the errors of the SDK. */
+/** Accesses the objects under a prefix, using a client from `createClient`. Calls reject with the SDK's errors. */
 export class S3Bucket {
   private readonly client: S3Client
   private readonly name: string
@@ -35,7 +35,10 @@ export class S3Bucket {
     await this.client.send(new PutObjectCommand({ ...this.locate(key), Body }), options)
   }
 
-  /** Writes an object of unknown size, and reads one part ahead of those in flight. An object of one part takes one request. */
+  /**
+   * Uploads an object of unknown size, reading one part ahead of the parts in flight. An object that fits into one part
+   * takes a single request.
+   */
   async upload(key: string, content: ObjectContent, options: RequestOptions = {}): Promise<void> {
     const sent: Promise<CompletedPart>[] = []
     let upload: MultipartUpload | undefined
@@ -46,7 +49,7 @@ export class S3Bucket {
         upload ??= await MultipartUpload.begin(this.client, this.locate(key), options)
         await sent.at(-PARTS_IN_FLIGHT)
         const part = upload.sendPart(sent.length + 1, bytes, options)
-        // It may fail before it is awaited.
+        // Avoid an unhandled rejection if the part fails before it is awaited.
         part.catch(() => undefined)
         sent.push(part)
       }
@@ -57,7 +60,10 @@ export class S3Bucket {
     }
   }
 
-  /** Null if the object does not exist. A range must not be empty, and is cut at the end of the object. */
+  /**
+   * Reads an object, or returns null if it does not exist. A range must not be empty, and is clipped to the object's
+   * end.
+   */
   async get(key: string, range: ByteRange | null = null, options: RequestOptions = {}): Promise<Uint8Array | null> {
     const Range = range === null ? undefined : `bytes=${range.at}-${range.at + range.bytes - 1}`
     const object = await this.client
@@ -69,7 +75,7 @@ export class S3Bucket {
     const body = object.Body as AsyncIterable<Uint8Array>
     const { bytes, content } = await (range?.into === undefined ? readAll(body, announced) : readInto(body, range.into))
     if (bytes !== (announced ?? bytes)) throw invalidResponse('GetObject', `has ${bytes} bytes instead of ${announced}`)
-    // SeaweedFS answers for a folder with an empty body and an empty ETag.
+    // SeaweedFS returns an empty body and an empty ETag for a folder. Treat that as a missing object.
     return bytes === 0 && object.ETag === '""' ? null : content
   }
 
@@ -95,16 +101,19 @@ export class S3Bucket {
     }
   }
 
-  /** Succeeds if the object does not exist. */
+  /** Deletes an object. Succeeds even if the object does not exist. */
   async remove(key: string, options: RequestOptions = {}): Promise<void> {
     await this.client.send(new DeleteObjectCommand(this.locate(key)), options).catch(nullIfMissing)
   }
 
-  /** Aborts the uploads below the prefix that began more than `ageMs` ago, or all for 0. Does nothing if the service cannot list them. */
+  /**
+   * Aborts the uploads under the prefix that are older than `ageMs` (0 means all). Does nothing if the service cannot
+   * list uploads.
+   */
   async abortUploads(prefix: string, ageMs: number, options: RequestOptions = {}): Promise<void> {
     const { client, name: Bucket } = this
     const uploads = incompleteUploads(client, { Bucket, Prefix: this.prefix + prefix }, options)
-    // The SDK takes the offset of the service's clock from each response.
+    // Compare with the service's clock, whose offset the SDK learns from each response.
     const isOld = (began?: Date): boolean => Number(began) <= Date.now() + client.config.systemClockOffset - ageMs
     try {
       for await (const { Key, UploadId, Initiated } of uploads)
@@ -119,7 +128,10 @@ export class S3Bucket {
     this.client.destroy()
   }
 
-  /** Runs in the background, so that an outage is reported at once. If it fails, `abortUploads` frees the parts later. */
+  /**
+   * Aborts a failed upload in the background, so that the error is reported without delay. If the abort fails too,
+   * `abortUploads` frees the parts later.
+   */
   private async discard(upload: MultipartUpload, sent: readonly Promise<unknown>[]): Promise<void> {
     await Promise.allSettled(sent)
     const abortSignal = AbortSignal.any([this.closing.signal, AbortSignal.timeout(CLEANUP_MS)])

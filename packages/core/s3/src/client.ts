@@ -11,21 +11,27 @@ const CREDENTIALS_MS = 20_000
 /** The fields in which S3's errors repeat the session token or the signature. */
 const SECRET_FIELD = /^(?:CanonicalRequest|StringToSign|SignatureProvided|Token-|Error$)/
 
-/** Settings for the clients that credential providers create. Nothing destroys these, so they must not keep idle connections. */
+/**
+ * Settings for the clients that credential providers create. Those clients are never destroyed, so they must not keep
+ * idle connections.
+ */
 export const PROVIDER_CLIENT: Pick<S3ClientConfig, 'requestHandler'> = {
   requestHandler: { ...TIMEOUTS, httpAgent: { keepAlive: false }, httpsAgent: { keepAlive: false } },
 }
 
 /**
- * Settings for a caller that gives each request a deadline: some services are silent for minutes while they join the parts of an object.
- * The requests of the credential chain cannot be cancelled, so `clientConfig` keeps their timeouts.
+ * Disables the socket timeout, for callers that set their own deadlines. Some services are silent for minutes while
+ * they complete a multipart upload. Credential requests cannot be cancelled, so `clientConfig` keeps their timeouts.
  */
 export const CALLER_DEADLINES: S3ClientConfig & { readonly clientConfig: S3ClientConfig } = {
   requestHandler: { ...TIMEOUTS, socketTimeout: 0 },
   clientConfig: PROVIDER_CLIENT,
 }
 
-/** A client whose waits are bounded, and whose requests succeed only with a complete response from S3. `given` overrides its defaults. */
+/**
+ * Creates an S3 client with timeouts, whose requests succeed only on a complete response from S3. `given` overrides the
+ * defaults.
+ */
 export function createClient(given: S3ClientConfig, credentialsTimeoutMs: number = CREDENTIALS_MS): S3Client {
   const chain = new DefaultChain(() => client.config, credentialsTimeoutMs)
   const { credentials } = given
@@ -46,7 +52,8 @@ export function createClient(given: S3ClientConfig, credentialsTimeoutMs: number
   const failed = (error: S3Error): never => {
     if (isUnauthenticated(error)) chain.reset()
     for (const field of Object.keys(error)) if (SECRET_FIELD.test(field)) Reflect.deleteProperty(error, field)
-    // `$metadata` distinguishes a failed request from a corrupt object. The SDK omits it if a request fails before it is sent.
+    // Always set `$metadata`, which distinguishes a failed request from a corrupt object. The SDK omits it if the
+    // request was never sent.
     throw Object.assign(error, { $metadata: error.$metadata ?? {} })
   }
   client.middlewareStack.add((next) => (args) => next(args).catch(failed), { step: 'initialize' })
@@ -60,7 +67,10 @@ export async function sendsChecksums(client: S3Client): Promise<boolean> {
   return (await client.config.requestChecksumCalculation()) === 'WHEN_SUPPORTED'
 }
 
-/** The SDK hashes a body in one step, which blocks the event loop, unless the request already has these headers. */
+/**
+ * Computes the hash headers of a request in small steps. Otherwise the SDK would hash the whole body at once and block
+ * the event loop.
+ */
 function hashInSteps(client: S3Client): void {
   client.middlewareStack.add(
     (next) => async (args) => {

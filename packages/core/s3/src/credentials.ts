@@ -4,7 +4,10 @@ import { asProviderError } from './errors.ts'
 
 type Provider = S3Client['config']['credentials']
 
-/** All requests of a client wait for the same call of its provider, so one that hangs would block the client forever. */
+/**
+ * Adds a timeout to a credential provider. All of a client's requests wait for the same provider call, so a hung call
+ * would block the client forever.
+ */
 export function withDeadline(provider: Provider, timeoutMs: number): Provider {
   const timed: Provider = (options) =>
     new Promise((resolve, reject) => {
@@ -21,7 +24,10 @@ export function withDeadline(provider: Provider, timeoutMs: number): Provider {
   )
 }
 
-/** The SDK retries a request whose token was rejected only if its provider has `invalidate`, which a chain gets after its first call. */
+/**
+ * Exposes the inner provider's `invalidate` on its wrapper, because the SDK needs it to retry after a rejected token.
+ * It is looked up lazily, since a credential chain has it only after its first call.
+ */
 function forwardInvalidation(wrapper: Provider, inner: () => object | null): Provider {
   return Object.defineProperty(wrapper, 'invalidate', {
     get: () => {
@@ -31,10 +37,13 @@ function forwardInvalidation(wrapper: Provider, inner: () => object | null): Pro
   })
 }
 
-/** The chain's errors after it has tried the endpoint of ECS, and that of EKS Pod Identity. */
+/** Matches the errors that the credential chain throws after the ECS or EKS Pod Identity endpoint has failed. */
 const CHAIN_EXHAUSTED = /from any providers|not a valid container metadata service hostname/
 
-/** The chain discards the error of a container's endpoint, so its outage would look like missing credentials. */
+/**
+ * Recognizes a failure of the container's credential endpoint. The credential chain discards that error, so an outage
+ * would look like missing credentials.
+ */
 function asContainerFailure(error: Error): Error {
   const variable = ['AWS_CONTAINER_CREDENTIALS_RELATIVE_URI', 'AWS_CONTAINER_CREDENTIALS_FULL_URI'].find(
     (name) => process.env[name],

@@ -5,7 +5,10 @@ export interface S3Error extends Error {
   readonly $metadata?: { readonly httpStatusCode?: number }
 }
 
-/** Transient errors, even if the response has a status such as 400 or 200: S3 detects some only after it has begun to respond. */
+/**
+ * Errors that are transient even with a status such as 400 or 200. S3 detects some errors only after it has begun to
+ * respond.
+ */
 const TRANSIENT = /^(?:InternalError|SlowDown|ServiceUnavailable|RequestTimeout|OperationAborted|Throttl.*)$/
 /** STS reports these transient errors with the status 400. */
 const TRANSIENT_IN_STS = /^(?:IDPCommunicationError|RequestLimitExceeded|TooManyRequests)(?:Exception)?$/
@@ -23,7 +26,7 @@ export function isRetriable(error: unknown): boolean {
   if (TRANSIENT.test(name) || TRANSIENT_IN_STS.test(name)) return true
   const status = $metadata?.httpStatusCode
   if (message === NO_REGION) return false
-  // With a status of success, the response was cut off or is not from S3.
+  // An error with a 2xx status means that the response was truncated or did not come from S3.
   if (status === undefined || status < 300) return !PERMANENT.test(name) && !PERMANENT.test(code)
   return (status >= 500 && status !== 501 && status !== 505) || status === 408 || status === 429
 }
@@ -47,13 +50,19 @@ export function isUnsupported(error: unknown): boolean {
   return [405, 501].includes((error as S3Error).$metadata?.httpStatusCode ?? 0)
 }
 
-/** Records that an error comes from a credential provider. Those of STS have the same names and statuses as those of S3. */
+/**
+ * Marks an error as coming from a credential provider, because STS errors have the same names and statuses as S3
+ * errors.
+ */
 export function asProviderError(error: unknown): unknown {
   if (error instanceof Error) providerErrors.add(error)
   return error
 }
 
-/** Whether the credentials were rejected or not issued. The status does not distinguish this from a missing permission. */
+/**
+ * Whether the credentials were rejected or could not be obtained. The HTTP status alone does not distinguish this from
+ * a missing permission.
+ */
 export function isUnauthenticated(error: unknown): boolean {
   return UNAUTHENTICATED.test((error as S3Error).name) || (providerErrors.has(error as S3Error) && !isRetriable(error))
 }
@@ -62,7 +71,7 @@ export function isUnauthenticated(error: unknown): boolean {
 export function toIoCode(error: unknown): IoErrorCode {
   const { name, $metadata } = error as S3Error
   const status = $metadata?.httpStatusCode
-  // A full store is neither throttling nor a missing permission, although its status may say so.
+  // Check for a full store first, because its status can look like throttling or a missing permission.
   if (status === 507 || name === 'QuotaExceeded') return 'EOTHER'
   if (status === 401 || status === 403 || name === 'CredentialsProviderError' || isUnauthenticated(error))
     return 'EACCES'
@@ -70,7 +79,9 @@ export function toIoCode(error: unknown): IoErrorCode {
   return isRetriable(error) ? 'EAGAIN' : 'EOTHER'
 }
 
-/** A response that does not prove success. `$retryable` makes the SDK retry the request. */
+/**
+ * Creates the error for a response that does not prove success. Its `$retryable` field makes the SDK retry the request.
+ */
 export function invalidResponse(operation: string, problem: string): S3Error {
   const message = `the response to ${operation} ${problem}; check the endpoint and any proxy in front of it`
   return Object.assign(new Error(message), { name: 'InvalidResponse', $retryable: {}, $metadata: {} })

@@ -20,7 +20,7 @@ import { isRetriable } from './errors.ts'
 export const MIN_PART_BYTES = 5 << 20
 /** The most parts that an object can have. */
 export const MAX_PARTS = 10_000
-/** The object metadata that identifies the upload of an object. */
+/** The object metadata key that records which upload created an object. */
 const TOKEN = 'millrace-upload'
 
 /** The options of a request. */
@@ -49,7 +49,7 @@ export class MultipartUpload {
     const create = new CreateMultipartUploadCommand({
       ...object,
       Metadata: { ...object.Metadata, [TOKEN]: token },
-      // The parts then get this checksum. AWS's own uploader specifies it, and some bucket configurations require it.
+      // Declare the parts' checksum algorithm, as AWS's own uploader does. Some bucket configurations require it.
       ...((await sendsChecksums(client)) && { ChecksumAlgorithm: 'CRC32' }),
     })
     const { UploadId } = await client.send(create, options)
@@ -63,7 +63,7 @@ export class MultipartUpload {
     return { ETag, PartNumber, ...(ChecksumCRC32 !== undefined && { ChecksumCRC32 }) }
   }
 
-  /** Resolves only if the object of this upload exists. */
+  /** Completes the upload. Resolves only if the uploaded object exists. */
   async complete(Parts: CompletedPart[], options: RequestOptions): Promise<void> {
     try {
       await this.client.send(
@@ -71,7 +71,7 @@ export class MultipartUpload {
         options,
       )
     } catch (error) {
-      // Either an earlier attempt has succeeded without a response, or the upload was aborted.
+      // If the upload is gone, it was either aborted, or completed by an earlier attempt whose response was lost.
       if (!isGone(error) || !(await this.isStored(options))) throw error
     }
   }
@@ -80,7 +80,10 @@ export class MultipartUpload {
     return abortUpload(this.client, this.target, options)
   }
 
-  /** An older object can have the same key and size, but not the token. */
+  /**
+   * Whether this upload's object exists. Compares the upload token, because an older object can have the same key and
+   * size.
+   */
   private async isStored(options: RequestOptions): Promise<boolean> {
     const { Bucket, Key } = this.target
     try {

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import type { ObjectContent } from '@millrace/base'
 
-/** About a millisecond of hashing. */
+/** The bytes per step, which take about a millisecond to hash. */
 const STEP_BYTES = 512 * 1024
 
 /** Visits all bytes in order, and lets the event loop run after each small step. */
@@ -18,7 +18,7 @@ export async function inSteps(chunks: readonly Uint8Array[], visit: (bytes: Uint
     }
 }
 
-/** A part of an object. Only that of an empty object is empty. */
+/** A part of an object. It is empty only if the whole object is. */
 export interface Part {
   readonly bytes: Uint8Array
   readonly isLast: boolean

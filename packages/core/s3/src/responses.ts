@@ -1,5 +1,6 @@
-// The SDK takes any status of 2xx for success: it reads a proxy's page as a stored object, and an empty body as an empty bucket.
-// These checks run inside its retry loop, and require the evidence that S3 gives for each operation.
+// Validates S3 responses, inside the SDK's retry loop. The SDK treats any 2xx status as success, so it would mistake a
+// proxy's page for a stored object, or an empty body for an empty bucket. These checks require the headers and fields
+// that S3 sends for each operation.
 import type {
   GetObjectRequest,
   ListMultipartUploadsOutput,
@@ -17,15 +18,15 @@ interface Response {
   body: ((AsyncIterable<Uint8Array> | Uint8Array | Blob) & { destroy?(): void }) | null
 }
 
-/** The functions return what is wrong, or null. */
+/** The checks for one operation. Each function returns a description of the problem, or null. */
 interface ResponseChecks {
-  /** The root element of the body. Without one the body must be empty, unless it is an object. */
+  /** The expected XML root element. If unset, the body must be empty, unless it is an object's content. */
   readonly root?: string
   head?(response: Response, input: object): string | null
   output?(output: object, input: object): string | null
 }
 
-/** Far more than a page of a listing. */
+/** The size limit for an XML response, far above that of a listing page. */
 const MAX_BODY_BYTES = 16 * 2 ** 20
 
 const RESPONSE_CHECKS: Readonly<Record<string, ResponseChecks>> = {
@@ -77,7 +78,7 @@ async function checkRaw(operation: string, response: Response, input: object): P
   const checks = response.statusCode < 300 ? RESPONSE_CHECKS[operation] : undefined
   const problem = checks?.head?.(response, input)
   if (problem) {
-    // An unread body would keep its socket.
+    // Destroy the unread body to release its socket.
     response.body?.destroy?.()
     throw invalidResponse(operation, problem)
   }
@@ -86,13 +87,13 @@ async function checkRaw(operation: string, response: Response, input: object): P
   const isErrorPage = response.statusCode >= 300 && text !== '' && !text.includes('<Code>')
   response.body = Buffer.from(isErrorPage ? errorDocument(operation) : text)
   if (checks === undefined) return
-  // S3 detects some errors only after it has sent the status.
+  // S3 can put an error in the body after sending a success status. Treat that as a 503.
   if (text.endsWith('</Error>')) Object.assign(response, { statusCode: 503 })
   else if (checks.root === undefined ? text !== '' : !new RegExp(`</${checks.root}>$`).test(text))
     throw invalidResponse(operation, 'is incomplete or does not come from S3')
 }
 
-/** Replaces the error page of a proxy, which the SDK would report as a syntax error. */
+/** Returns an S3 error document to replace a proxy's error page, which the SDK would report as a syntax error. */
 function errorDocument(operation: string): string {
   const { name, message } = invalidResponse(operation, 'does not come from S3')
   return `<Error><Code>${name}</Code><Message>${message}</Message></Error>`
@@ -110,7 +111,7 @@ async function collect(operation: string, { body }: Response): Promise<Buffer> {
   return Buffer.concat(chunks)
 }
 
-/** Any one of the fields is enough. */
+/** Returns a check that the output has at least one of these fields. */
 function requireAnyField(...fields: readonly string[]): (output: object) => string | null {
   return (output) => (fields.some((field) => Reflect.get(output, field)) ? null : `has no ${fields.join(' or ')}`)
 }
@@ -122,9 +123,9 @@ function deletionProblem({ statusCode, headers }: Response): string | null {
 function objectProblem({ headers }: Response, { IfMatch }: GetObjectRequest): string | null {
   const { etag, 'content-type': type = '' } = headers
   if ('x-amz-request-id' in headers || (etag && etag === IfMatch)) return null
-  // A web server gives its static pages an ETag, too.
+  // An ETag alone does not prove that this is S3, since web servers also send one for static pages.
   if (type.startsWith('text/html')) return 'is a web page'
-  // A gateway lists and serves a file without an ETag if another program has written it.
+  // Allow a missing ETag if the listing had none. Gateways omit it for files that other programs wrote.
   return etag || IfMatch === '' ? null : 'has no ETag'
 }
 
@@ -157,7 +158,7 @@ function uploadsProblem(page: ListMultipartUploadsOutput, input: ListMultipartUp
   const { IsTruncated, NextKeyMarker: key, NextUploadIdMarker: id, Uploads = [] } = page
   if (IsTruncated === true && (!key || (key === input.KeyMarker && id === input.UploadIdMarker)))
     return 'is truncated, but has no new marker'
-  // Without an ID, the request that aborts an upload is the one that deletes its object.
+  // Reject an upload without an ID, because the request to abort it would delete the object instead.
   if (Uploads.some(({ UploadId }) => !UploadId)) return 'has an upload without an ID'
   return prefixProblem(
     Uploads.map(({ Key }) => Key),
@@ -171,7 +172,10 @@ function prefixProblem(keys: readonly (string | undefined)[], prefix: string): s
     : `has keys outside of the prefix ${prefix}`
 }
 
-/** A listed key without the prefix, or null if it is outside of it. Some versions of MinIO drop a leading slash. */
+/**
+ * Strips the prefix from a listed key, or returns null if the key lacks it. Allows for MinIO versions that drop a
+ * leading slash.
+ */
 export function stripPrefix(prefix: string, key: string): string | null {
   const start = [prefix, prefix.replace(/^\/+/, '')].find((one) => key.startsWith(one))
   return start === undefined ? null : key.slice(start.length)

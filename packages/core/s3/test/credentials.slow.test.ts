@@ -31,7 +31,7 @@ it.each([
   using directory = mkdtempDisposableSync(join(tmpdir(), 'millrace-credentials-'))
   const [token, missing] = [join(directory.path, 'token'), join(directory.path, 'missing')]
   writeFileSync(token, 'token')
-  // The chain must find no other source than this server.
+  // Clear the AWS variables, so that this server is the credential chain's only source.
   for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) vi.stubEnv(name, undefined)
   const variables = {
     AWS_EC2_METADATA_DISABLED: 'true',

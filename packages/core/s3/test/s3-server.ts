@@ -2,7 +2,7 @@ import { createHash, randomUUID } from 'node:crypto'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
-// Nothing in these tests may look for credentials or settings outside of them.
+// Keep the SDK from finding the machine's real credentials or settings.
 Object.assign(process.env, {
   AWS_EC2_METADATA_DISABLED: 'true',
   AWS_CONFIG_FILE: '/dev/null',
@@ -16,13 +16,13 @@ export interface StoredObject {
   /** The headers `x-amz-meta-…`. */
   readonly metadata: Readonly<Record<string, string>>
   tags?: string
-  /** Whether it must be restored before it can be read, as in the storage class GLACIER. */
+  /** Whether the object must be restored before it can be read, as in the GLACIER storage class. */
   isArchived?: boolean
 }
 
 interface Upload {
   readonly key: string
-  /** The checksum of its parts; undefined without one. */
+  /** The checksum algorithm of the upload's parts, if any. */
   readonly checksum: string | undefined
   readonly metadata: StoredObject['metadata']
   readonly began?: Date
@@ -37,17 +37,17 @@ interface Answer {
 
 const MIN_PART_BYTES = 5 << 20
 
-/** The part of S3's protocol that Millrace uses, in memory, with one bucket named `test`. */
+/** An in-memory server for the subset of S3 that Millrace uses. It has one bucket, named `test`. */
 export class S3Server implements AsyncDisposable {
   readonly objects = new Map<string, StoredObject>()
   readonly uploads = new Map<string, Upload>()
-  /** Who has sent requests. */
+  /** The access keys seen in requests. */
   readonly accessKeys = new Set<string>()
-  /** Called before each request. A status that it returns is the answer. */
+  /** Called before each request. If it returns a status, the server responds with that status. */
   intercept: (method: string, url: URL) => number | null = () => null
-  /** Called before each answer to a GET. The connection ends after so many bytes of the body. */
+  /** Called before each GET response. If it returns a number, the connection is closed after that many body bytes. */
   cut: (url: URL) => number | null = () => null
-  /** Called after a request has taken effect. A function that it returns responds instead. */
+  /** Called after a request has taken effect. It may return a function that writes a different response. */
   replace: (request: IncomingMessage) => ((response: ServerResponse) => void) | null = () => null
   private readonly server: Server
 
@@ -145,7 +145,7 @@ export class S3Server implements AsyncDisposable {
     if (method === 'POST') {
       const parts = [...upload.parts].toSorted(([one], [other]) => one - other).map(([, part]) => part)
       if (parts.slice(0, -1).some(({ length }) => length < MIN_PART_BYTES)) return failure(400, 'EntityTooSmall')
-      // Only Cloudflare R2 asks for it.
+      // Require equal part sizes, although only Cloudflare R2 does so.
       const [{ length } = { length: 0 }] = parts
       if (parts.some((part, at) => part.length > length || (part.length < length && at < parts.length - 1)))
         return failure(400, 'InvalidPart')
@@ -173,7 +173,7 @@ export class S3Server implements AsyncDisposable {
     return { body: `<ListMultipartUploadsResult>${entries.join('')}</ListMultipartUploadsResult>` }
   }
 
-  /** Pages of two objects, so that all tests need several. */
+  /** Lists two objects per page, so that every test exercises pagination. */
   private list(url: URL): Answer {
     const { searchParams: query } = url
     const after = query.get('continuation-token') ?? query.get('start-after') ?? ''

@@ -1,4 +1,4 @@
-// How S3-compatible services differ from AWS.
+// Tests the ways in which S3-compatible services differ from AWS.
 import { GetObjectCommand, ListObjectsV2Command, type S3Client } from '@aws-sdk/client-s3'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { createClient, MultipartUpload, S3Bucket } from '../src/index.ts'

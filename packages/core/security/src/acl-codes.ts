@@ -32,7 +32,7 @@ export class UnknownCodeError extends Error {
   override readonly name = 'UnknownCodeError'
 }
 
-/** The ACL that a client wants to create. Throws {@link UnknownCodeError}. */
+/** Decodes an ACL that a client wants to create. Throws {@link UnknownCodeError}. */
 export function decodeAcl(acl: WireAcl): Acl {
   const { resourceName, principal, host } = acl
   return {
@@ -46,7 +46,7 @@ export function decodeAcl(acl: WireAcl): Acl {
   }
 }
 
-/** Throws {@link UnknownCodeError}. */
+/** Decodes an ACL filter from its wire format. Throws {@link UnknownCodeError}. */
 export function decodeAclFilter(filter: WireAclFilter): AclFilter {
   return {
     resourceType: resourceType(filter.resourceTypeFilter),

@@ -1,10 +1,10 @@
 import { getOrInsert } from '@millrace/base'
 import { type Acl, type ResourceType, WILDCARD } from './acls.ts'
 
-/** The ACLs of a cluster, found by the resource to which they apply. */
+/** The ACLs of a cluster, indexed by resource. */
 export interface Acls extends Iterable<Acl> {
   readonly size: number
-  /** Changes with every modification, so that decisions can be cached until then. */
+  /** Changes whenever the ACLs change, which invalidates cached decisions. */
   readonly version: number
   has(acl: Acl): boolean
   /** The ACLs of all patterns that apply to a resource: its name, a prefix of it, and `*`. */
@@ -55,7 +55,7 @@ export class AclTable implements Acls {
     return found
   }
 
-  /** Does nothing if the table has the ACL. */
+  /** Adds an ACL, unless it is already present. */
   add(acl: Acl): void {
     if (this.has(acl)) return
     const index = this.indexOfType(acl.resourceType)
@@ -66,7 +66,7 @@ export class AclTable implements Acls {
     this.version++
   }
 
-  /** Does nothing if the table does not have the ACL. */
+  /** Removes an ACL, if it is present. */
   remove(acl: Acl): void {
     if (!this.has(acl)) return
     const index = this.indexOfType(acl.resourceType)
@@ -81,7 +81,7 @@ export class AclTable implements Acls {
     this.version++
   }
 
-  /** Replaces the ACLs by those of another table, and stays independent of it. */
+  /** Replaces the ACLs with an independent copy of another table's. */
   copyFrom(other: AclTable): void {
     this.types.clear()
     for (const [type, { literal, prefixed, lengths }] of other.types)

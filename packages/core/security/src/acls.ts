@@ -35,18 +35,18 @@ export type Operation = (typeof Operation)[keyof typeof Operation]
 /** The name of the only resource of the type CLUSTER. */
 export const CLUSTER_NAME = 'kafka-cluster'
 
-/** As the name of a literal pattern: all resources of the type. As a host: all hosts. */
+/** The wildcard, which matches all resources of a type (in a literal pattern) or all hosts. */
 export const WILDCARD = '*'
 /** The wildcard principal. */
 export const WILDCARD_PRINCIPAL = 'User:*'
 
-/** One ACL, as the metadata log has it. */
+/** One ACL, as stored in the metadata log. */
 export interface Acl {
   readonly resourceType: ResourceType
   readonly resourceName: string
   /** For `literal`, the name `*` stands for all resources of the type. */
   readonly pattern: 'literal' | 'prefixed'
-  /** As text, such as `User:alice`. `User:*` matches all users. */
+  /** The principal, such as `User:alice`. `User:*` matches all users. */
   readonly principal: string
   /** An IP address, or `*`. */
   readonly host: string

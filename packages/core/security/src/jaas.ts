@@ -6,12 +6,15 @@ export interface LoginModule {
 }
 
 const FLAGS = new Set(['required', 'requisite', 'sufficient', 'optional'])
-/** A comment, a text in either kind of quotation marks, one of the signs = and ;, or a word. */
+/** Matches one token: a comment, a quoted string, `=`, `;` or a word. */
 const TOKEN = /\s*(?:\/\/[^\n]*\n|\/\*.*?\*\/|(["'])((?:\\.|(?!\1)[^\\])*)\1|([=;])|([^\s=;"'][^\s=;"]*))/sy
 
 type Token = { readonly text: string; readonly kind: 'word' | 'quoted' | 'sign' }
 
-/** Reads `CLASS required option="value" …;`. Returns a message if the text is something else. The message has no value, which may be a password. */
+/**
+ * Parses `CLASS required option="value" …;`, or returns an error message. The message never quotes a value, because it
+ * could be a password.
+ */
 export function parseJaas(text: string): LoginModule | string {
   const tokens = tokenize(text.trim())
   if (tokens === null) return 'a quotation mark is missing'

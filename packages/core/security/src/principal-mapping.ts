@@ -1,6 +1,6 @@
-/** How the subject of a client's certificate becomes the name of its principal. */
+/** Maps the subject of a client certificate to a principal name. */
 export interface PrincipalMapping {
-  /** Null if no rule matches. Then the client is rejected. */
+  /** Returns the principal name, or null if no rule matches, in which case the client is rejected. */
   principalName(subject: string): string | null
 }
 
@@ -54,7 +54,10 @@ function parseRule(pattern: string, replacement: string, letters: string): Rule 
   }
 }
 
-/** Fills in `$1` and so on. As in Java a backslash takes the next character literally, and the number of a missing group is literal, too. */
+/**
+ * Expands `$1`, `$2` and so on. As in Java, a backslash escapes the next character. A reference to a missing group is
+ * kept as literal text.
+ */
 function expandReplacement(replacement: string, found: readonly unknown[]): string {
   const groups = found.slice(
     0,

@@ -7,8 +7,8 @@ export type QuotaName =
   | 'connection_creation_rate'
 
 /**
- * Whom a quota is for: a user, a client id, both together, or an IP address. A missing field means that it does not matter; null
- * stands for all names that have no quota of their own.
+ * The subject of a quota: a user, a client ID, both, or an IP address. An absent field is ignored when matching. A null
+ * field is the default, for names without their own quota.
  */
 export interface QuotaEntity {
   readonly user?: string | null
@@ -22,7 +22,7 @@ export interface ClientQuota {
   readonly limits: ReadonlyMap<QuotaName, number>
 }
 
-/** A part of an entity as requests and the metadata log have it. */
+/** One component of a quota entity, as represented in requests and the metadata log. */
 export interface QuotaEntityPart {
   readonly entityType: string
   readonly entityName: string | null
@@ -33,7 +33,7 @@ const ENTITY_TYPES = { user: 'user', clientId: 'client-id', ip: 'ip' } as const
 const FIELDS = ['user', 'clientId', 'ip'] as const
 export const QUOTA_ENTITY_TYPES: readonly string[] = Object.values(ENTITY_TYPES)
 
-/** The same text for the same entity. */
+/** Returns a string that uniquely identifies the entity. */
 export function quotaKey(entity: QuotaEntity): string {
   return JSON.stringify(quotaEntityParts(entity))
 }
@@ -47,7 +47,7 @@ export function quotaEntityParts(entity: QuotaEntity): QuotaEntityPart[] {
   return parts
 }
 
-/** The reverse of {@link quotaEntityParts}, in any order. */
+/** The inverse of {@link quotaEntityParts}. The parts may be in any order. */
 export function toQuotaEntity(parts: readonly QuotaEntityPart[]): QuotaEntity {
   const entity: { -readonly [K in keyof QuotaEntity]: QuotaEntity[K] } = {}
   for (const field of FIELDS) {

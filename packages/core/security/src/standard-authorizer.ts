@@ -7,15 +7,15 @@ import type { Caller } from './principal.ts'
 /** Authorizes the operations of a caller. Without an authorizer everything is allowed. */
 export interface Authorizer {
   isAllowed(caller: Caller, operation: Operation, type: ResourceType, name: string): boolean
-  /** Whether there can be a resource of this type on which the operation is allowed. */
+  /** Whether the operation is allowed on at least one possible resource of this type. */
   isAllowedOnAny(caller: Caller, operation: Operation, type: ResourceType): boolean
   /** The allowed operations on a resource as bits: `1 << operation`. */
   allowedOperations(caller: Caller, type: ResourceType, name: string): number
 }
 
 /**
- * The authorizer that `authorizer.class.name` in a node's properties asks for; null if it is not set. Throws for an unknown class, because
- * the node would be open otherwise.
+ * Creates the authorizer named by `authorizer.class.name`, or returns null if that is unset. Throws for an unknown
+ * class, rather than leave the node unprotected.
  */
 export function createAuthorizer(properties: Properties, acls: Acls): Authorizer | null {
   const name = properties.get('authorizer.class.name')?.trim() ?? ''
@@ -38,11 +38,14 @@ const EVERYTHING = 0xffff
 /** The operations that imply Describe or DescribeConfigs. Denying them does not deny the implied operation. */
 const DESCRIBES = bits(Operation.READ, Operation.WRITE, Operation.DELETE, Operation.ALTER)
 const DESCRIBES_CONFIGS = bits(Operation.ALTER_CONFIGS)
-/** The maximum name length for a cached decision: that of a topic. A client can ask about longer ones, up to 32 KB. */
+/**
+ * Decisions are cached only for names up to this length, the maximum for a topic. Clients can send names of up to 32
+ * KB.
+ */
 const MAX_NAME = 249
 /** The cache size limit per caller. A decision about a topic takes about 200 bytes. */
 const MAX_CALLER_BYTES = 4 * 1024 * 1024
-/** The memory overhead of a cached decision, excluding its name, and of a caller without decisions. */
+/** The memory overhead of each cached decision (excluding its name) and of each caller. */
 const DECISION_BYTES = 100
 const CALLER_BYTES = 1000
 
@@ -56,9 +59,9 @@ class Decisions {
   /** The ACL version; NaN if these decisions were evicted. */
   version: number
   bytes = CALLER_BYTES
-  /** By type of resource: the allowed operations by name. */
+  /** The allowed operations, by resource type and then by resource name. */
   byType: Map<string, number>[] = []
-  /** By operation and type: whether it is allowed on any resource. */
+  /** The cached results of `isAllowedOnAny`, by operation and resource type. */
   readonly onAny = new Map<number, boolean>()
 
   constructor(isSuperUser: boolean, version: number) {
@@ -76,9 +79,9 @@ export class StandardAuthorizer implements Authorizer {
   private readonly acls: Acls
   private readonly superUsers: ReadonlySet<string>
   private readonly withoutAcls: number
-  /** Finds the decisions of a connection without building a text for each request. */
+  /** Each connection's cached decisions, so that requests need not build a string key to find them. */
   private readonly callers = new WeakMap<Caller, Decisions>()
-  /** By principal and address, the oldest first. */
+  /** The cached decisions by principal and address, oldest first. */
   private readonly shared = new Map<string, Decisions>()
   /** The estimated size of the cache. */
   private bytes = 0
@@ -117,7 +120,7 @@ export class StandardAuthorizer implements Authorizer {
     const key = type * 100 + operation
     const kept = decisions.onAny.get(key)
     if (kept !== undefined) return kept
-    // As in Kafka, any name stands for the resources without an ACL of their own.
+    // As in Kafka, an arbitrary name ("hardcode") represents the resources that have no ACL of their own.
     const allowed =
       this.isAllowed(caller, operation, type, 'hardcode') || this.hasAllowedPattern(caller, operation, type)
     decisions.onAny.set(key, allowed)
@@ -169,7 +172,7 @@ export class StandardAuthorizer implements Authorizer {
     this.version = this.acls.version
   }
 
-  /** Connections may still refer to these decisions, so their memory is freed here. */
+  /** Evicts a caller's decisions. They are cleared explicitly, because connections may still reference the object. */
   private drop(key: string, decisions: Decisions): void {
     this.shared.delete(key)
     this.bytes -= decisions.bytes
@@ -179,7 +182,8 @@ export class StandardAuthorizer implements Authorizer {
   }
 
   private decide(caller: Caller, type: ResourceType, name: string): number {
-    // The scheduler writes with the privileges of a node, so its topics must have the ACLs of their target, and no others.
+    // A schedule topic is authorized by its target topic's ACLs alone, because the scheduler writes to the target with
+    // node privileges.
     const acls = this.acls.matching(type, type === ResourceType.TOPIC ? authorizingTopic(name) : name)
     if (acls.length === 0) return this.withoutAcls
     let allowed = 0
@@ -196,7 +200,7 @@ export class StandardAuthorizer implements Authorizer {
     return allowed & ~denied
   }
 
-  /** Whether the pattern of an ACL allows the operation, and no other ACL denies it for the whole pattern. */
+  /** Whether some ACL allows the operation on a pattern that is not entirely covered by a deny ACL. */
   private hasAllowedPattern(caller: Caller, operation: Operation, type: ResourceType): boolean {
     const allowed: Acl[] = []
     const denied = { literal: new Set<string>(), prefixed: new Set<string>() }

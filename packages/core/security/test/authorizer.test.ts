@@ -12,7 +12,10 @@ import {
 const { READ, WRITE, DESCRIBE, DELETE, ALTER, ALL, ALTER_CONFIGS, DESCRIBE_CONFIGS } = Operation
 const { TOPIC, GROUP } = ResourceType
 
-/** `allow User:ann READ topic orders`, with `orders*` for a prefix and `from HOST` at the end. */
+/**
+ * Parses an ACL such as `allow User:ann READ topic orders`. Write `orders*` for a prefix, and append `from HOST` for a
+ * host.
+ */
 function rule(text: string): Acl {
   const [permission, principal, operation, type, name = '', , host = '*'] = text.split(' ')
   const isPrefix = name.length > 1 && name.endsWith('*')

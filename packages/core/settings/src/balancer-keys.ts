@@ -1,6 +1,9 @@
 import { boolean, type Declared, int, list, long } from './value-rules.ts'
 
-/** The settings of automatic balancing. The cluster-wide value applies, or else the one in the file of the active controller. */
+/**
+ * The settings of automatic balancing. A cluster-wide value takes precedence over the active controller's configuration
+ * file.
+ */
 export const BALANCER_KEYS: Readonly<Record<string, Declared>> = {
   'auto.balance.enable': [
     boolean,

@@ -249,7 +249,7 @@ const OWN: Readonly<Record<string, Declared>> = {
   ],
   'process.roles': [listOf('broker', 'controller'), null, 'The roles of this node: broker, controller, or both.'],
   'producer.id.first': [
-    // Copied transactions have the ids from 2^52 on.
+    // Stay well below 2^52, where the producer IDs of mirrored transactions begin.
     long({ min: 0, max: 2 ** 51 }),
     '0',
     'The lowest producer ID that the cluster assigns. Only the cluster-wide dynamic value applies; a value in server.properties is ignored. "millrace migrate start" raises it above the IDs of the source cluster, so that a producer that switches clusters without a restart keeps a unique ID.',
@@ -295,10 +295,10 @@ const OWN: Readonly<Record<string, Declared>> = {
   ],
 }
 
-/** A retention of 0 would delete all records at the next check. */
+/** The valid retention values. 0 is excluded, because it would delete all records at the next check. */
 const KEPT = 'at least 1, or -1 for no limit'
 
-/** Broker defaults of topic settings that have another unit than the topic setting, and so other rules. */
+/** Broker-level defaults that use a different unit from their topic setting, and so need their own validation rules. */
 const UNITS: Readonly<Record<string, readonly [rule: ValueRule, fallback: string | null]>> = {
   'log.flush.interval.ms': [long(), null],
   'log.flush.scheduler.interval.ms': [long(), '9223372036854775807'],

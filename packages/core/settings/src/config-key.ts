@@ -11,7 +11,7 @@ export type ConfigType = 'boolean' | 'string' | 'int' | 'short' | 'long' | 'doub
 export interface ConfigKey {
   readonly name: string
   readonly type: ConfigType
-  /** As text, as in a properties file; null if there is no default. */
+  /** The default as it would appear in a properties file, or null if there is none. */
   readonly default: string | null
   readonly documentation: string
   /** `broker`: a setting in server.properties. */
@@ -24,12 +24,12 @@ export interface ConfigKey {
    * For topic and group settings: the broker settings that give the default, in order of priority, e.g. `log.retention.ms`, `log.retention.minutes`.
    */
   readonly brokerKeys: readonly BrokerDefault[]
-  /** Null if the text is valid, else what it must be. The text follows "KEY=VALUE: ". */
+  /** Returns null if the text is valid. Otherwise returns the requirement, worded to follow "KEY=VALUE: ". */
   problem(text: string): string | null
 }
 
 export interface BrokerDefault {
   readonly name: string
-  /** The broker's value times this is the topic's value (hours to milliseconds). */
+  /** The factor that converts the broker's value to the topic's unit, such as hours to milliseconds. */
   readonly factor: number
 }

@@ -4,7 +4,7 @@ import { parseInteger } from './value-rules.ts'
 
 /** Two valid broker settings that contradict each other. */
 export interface ConfigConflict {
-  /** The first one is set in the configuration; its line is reported. */
+  /** The conflicting keys. The first is explicitly set, and its line is reported. */
   readonly keys: readonly [string, string]
   readonly message: string
 }
@@ -13,7 +13,7 @@ interface Pair {
   readonly lesser: string
   readonly greater: string
   readonly orEqual: boolean
-  /** The default of one setting adapts to the other, so only two values that are both set can contradict each other. */
+  /** Whether one setting's default adapts to the other's value. If so, they conflict only when both are set. */
   readonly defaultAdapts: boolean
 }
 
@@ -43,7 +43,7 @@ const PAIRS: readonly Pair[] = [
   atMost('socket.request.max.bytes', 'queued.max.request.bytes'),
 ]
 
-/** Values up to these mean "no limit", which never contradicts another setting. */
+/** For each of these settings, a value at or below this one means "no limit", and never causes a conflict. */
 const NO_LIMIT: Readonly<Record<string, number>> = { 'connections.max.idle.ms': -1, 'queued.max.request.bytes': 0 }
 
 function atMost(lesser: string, greater: string): Pair {
@@ -59,7 +59,7 @@ const authorizer = 'authorizer.class.name'
 const superUsers = 'super.users'
 const everyone = 'allow.everyone.if.no.acl.found'
 
-/** A node must be neither less secure than its configuration implies, nor inaccessible to everyone. */
+/** Finds settings that would make a node less secure than intended, or lock everyone out. */
 function accessConflicts(properties: Properties): readonly ConfigConflict[] {
   const textSetting = (name: string): string => (properties.get(name) ?? '').trim().toLowerCase()
   if (textSetting(authorizer) === '') {

@@ -12,7 +12,7 @@ export interface TopicConfig {
   readonly deleteRetentionMs: number
   readonly fileDeleteDelayMs: number
   readonly indexIntervalBytes: number
-  /** The limits of the local tier; -1: unlimited. The value -2 is resolved to the limit of the whole log. */
+  /** The local retention limit, or -1 for unlimited. A configured -2 is resolved to the limit of the whole log. */
   readonly localRetentionBytes: number
   readonly localRetentionMs: number
   readonly maxCompactionLagMs: number
@@ -29,7 +29,7 @@ export interface TopicConfig {
   readonly remoteLogCopyDisable: boolean
   readonly remoteLogDeleteOnDisable: boolean
   readonly remoteStorageEnable: boolean
-  /** -1: unlimited; per partition. */
+  /** The size limit per partition, or -1 for unlimited. */
   readonly retentionBytes: number
   /** -1: unlimited. */
   readonly retentionMs: number
@@ -40,7 +40,10 @@ export interface TopicConfig {
   readonly uncleanLeaderElectionEnable: boolean
 }
 
-/** What is wrong with the value of a topic setting; null if it is valid. All values of dropped keys are valid. */
+/**
+ * Returns why a topic setting's value is invalid, or null if it is valid. Settings that Kafka has removed accept any
+ * value.
+ */
 export function topicConfigProblem(name: string, value: string): string | null {
   const key = TOPIC_KEYS.get(name)
   if (key !== undefined) return valueProblem(key, value)
@@ -58,7 +61,7 @@ export function brokerConfigProblem(name: string, value: string): string | null 
   const key = BROKER_KEYS.get(name)
   const problem = key === undefined ? null : valueProblem(key, value)
   if (problem !== null) return problem
-  // The message does not have the value, which may be a secret.
+  // The message omits the value, which may be a secret.
   const restriction = restrictionProblem(name, value)
   return restriction === null ? null : `${name}: ${restriction}`
 }
@@ -71,7 +74,7 @@ export function brokerConfigValue(properties: Properties, name: string): string 
   return key === undefined ? value.trim() : writtenValue(key, value)
 }
 
-/** What is wrong with the combination of a topic's valid settings; null if nothing is. */
+/** Returns a conflict between a topic's individually valid settings, or null if there is none. */
 export function topicConfigsProblem(overrides: Properties, brokerProperties: Properties): string | null {
   const config = effectiveTopicConfig(overrides, brokerProperties)
   if (config.minCompactionLagMs > config.maxCompactionLagMs)
@@ -79,7 +82,7 @@ export function topicConfigsProblem(overrides: Properties, brokerProperties: Pro
   return config.remoteStorageEnable ? tieringProblem(config) : null
 }
 
-/** Kafka's rules for a tiered topic. */
+/** Checks a tiered topic's settings against Kafka's rules. */
 function tieringProblem(config: TopicConfig): string | null {
   if (config.cleanupPolicy.includes('compact'))
     return 'remote.storage.enable=true cannot be combined with cleanup.policy=compact: tiered storage does not support compacted topics'
@@ -123,8 +126,9 @@ export function convertUnit(value: string, factor: number): string {
 }
 
 /**
- * The effective settings of a topic. `overrides` are the topic's own; `brokerProperties` are those of the broker, dynamic ones combined with those of
- * its file by {@link mergeLayers}. Invalid values are ignored, because earlier versions stored some values that are rejected now.
+ * Returns the effective settings of a topic from its `overrides` and the broker's settings. `brokerProperties` must
+ * combine dynamic and static settings (see {@link mergeLayers}). Invalid values are ignored, because earlier releases
+ * stored some that are now rejected.
  */
 export function effectiveTopicConfig(overrides: Properties, brokerProperties: Properties): TopicConfig {
   const of = (name: string): string => {
@@ -176,7 +180,7 @@ export function mergeLayers(...layers: readonly Properties[]): Properties {
 
 function valueProblem(key: ConfigKey, value: string): string | null {
   const problem = key.problem(value)
-  // An invalid URL may contain credentials.
+  // Do not quote an invalid URL, because it may contain credentials.
   if (problem !== null && key.name === 'remote.log.storage.url') return `${key.name}: ${problem}`
   return problem === null ? null : `${key.name}=${value.length > 200 ? `${value.slice(0, 200)}…` : value}: ${problem}`
 }
@@ -190,8 +194,8 @@ const CALLBACK =
   'must be removed: it is a Java class, which Millrace cannot run, so it would not verify any credentials'
 
 /**
- * Settings of Kafka that restrict clients and are not supported. A node must not be less secure than its settings say, so it does not start
- * with one of them, and they cannot be set while it runs.
+ * Unsupported Kafka settings that restrict clients. Ignoring them would make a node less secure than configured, so
+ * they are rejected both at startup and in dynamic updates.
  */
 const RESTRICTIONS: ReadonlyMap<string, string> = new Map([
   ['alter.config.policy.class.name', POLICY],

@@ -102,7 +102,7 @@ function groupOnlyKey(
   }
 }
 
-/** A number that replaces the broker setting of the same meaning, within the bounds that the broker sets. */
+/** Declares a numeric group setting that overrides the corresponding broker setting, within the broker's bounds. */
 function overrideKey(name: string, min: number): ConfigKey {
   const ofAll = BROKER_KEYS.get(`group.${name}`) as ConfigKey
   return {

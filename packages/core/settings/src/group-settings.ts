@@ -3,7 +3,7 @@ import { brokerConfigValue, topicConfigValue, unknownSetting } from './effective
 import { GROUP_KEYS, parseOffsetReset, type ShareOffsetReset } from './group-keys.ts'
 import { parseBoolean, parseInteger } from './value-rules.ts'
 
-/** The effective settings of a group with the new protocol, in milliseconds. */
+/** The effective timing settings of a KIP-848 consumer group, in milliseconds. */
 export interface GroupTimes {
   readonly sessionTimeoutMs: number
   readonly heartbeatIntervalMs: number
@@ -23,13 +23,13 @@ export interface ShareSettings {
   /** The maximum number of in-flight records in one partition. */
   readonly maxRecordLocks: number
   readonly mayRenew: boolean
-  /** The configured topic. It applies only from level 2 of `share.version` on. */
+  /** The configured dead letter topic. It takes effect only if `share.version` is at least 2. */
   readonly deadLetterTopic: string | null
-  /** Whether dead letters have the key and value of their record. */
+  /** Whether dead letters include the key and value of the original record. */
   readonly copiesRecords: boolean
 }
 
-/** The effective settings of a group with the new protocol. */
+/** Returns the effective timing settings of a KIP-848 consumer group. */
 export function effectiveGroupTimes(overrides: Properties, brokerProperties: Properties): GroupTimes {
   const whole = (name: string): number => boundedValue(name, overrides, brokerProperties)
   return {
@@ -58,14 +58,17 @@ export function effectiveShareSettings(overrides: Properties, brokerProperties: 
   }
 }
 
-/** The value that applies to a group, which can differ from the one that it has set if the limits of the broker have changed. */
+/**
+ * Returns the effective value of a group setting. It can differ from the configured value if the broker's limits have
+ * changed since.
+ */
 export function groupConfigValue(key: ConfigKey, overrides: Properties, brokerProperties: Properties): string {
   const { value } = topicConfigValue(key, overrides, brokerProperties)
   if (key.brokerKeys.length === 0) return value
   return `${boundedValue(key.name, new Map([[key.name, value]]), brokerProperties)}`
 }
 
-/** What is wrong with the value of a group setting, or with respect to the limits of the broker; null if it is valid. */
+/** Returns why a group setting's value is invalid or outside the broker's limits, or null if it is acceptable. */
 export function groupConfigProblem(name: string, value: string, brokerProperties: Properties): string | null {
   const key = GROUP_KEYS.get(name)
   if (key === undefined) return unknownSetting(name, GROUP_KEYS.keys(), 'group')
@@ -79,7 +82,7 @@ export function groupConfigProblem(name: string, value: string, brokerProperties
   return null
 }
 
-/** What is wrong with the combination of a group's valid settings; null if nothing is. */
+/** Returns a conflict between a group's individually valid settings, or null if there is none. */
 export function groupConfigsProblem(overrides: Properties, brokerProperties: Properties): string | null {
   for (const protocol of ['consumer', 'share']) {
     const [session, heartbeat] = [`${protocol}.session.timeout.ms`, `${protocol}.heartbeat.interval.ms`]
@@ -91,7 +94,7 @@ export function groupConfigsProblem(overrides: Properties, brokerProperties: Pro
   return null
 }
 
-/** If the limits of the broker have changed and do not allow the value any more, the nearest allowed one is used. */
+/** Returns a group setting clamped to the broker's limits, which may have changed since it was set. */
 function boundedValue(name: string, overrides: Properties, brokerProperties: Properties): number {
   const set = parseInteger(overrides.get(name) ?? brokerConfigValue(brokerProperties, `group.${name}`))
   const [min, max] = brokerBounds(name, brokerProperties)
@@ -103,7 +106,10 @@ interface Bound {
   readonly value: number
 }
 
-/** The minimum and maximum that the broker allows. If a limit is not configured, the broker's own value for all groups is always allowed. */
+/**
+ * Returns the broker's minimum and maximum for a group setting. A bound that is not explicitly configured is widened to
+ * include the broker-wide value.
+ */
 function brokerBounds(name: string, brokerProperties: Properties): readonly [min: Bound, max: Bound] {
   const ofAll = `group.${name}`
   const bound = (which: 'min' | 'max'): Bound => {

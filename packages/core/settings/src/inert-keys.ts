@@ -11,8 +11,8 @@ export type InertKey = readonly [
 ]
 
 /**
- * The settings of a Kafka 4.4 broker without an effect in Millrace, because the feature does not exist here
- * or is not supported yet, and one of earlier releases. They are accepted in server.properties and shown by tools.
+ * Broker settings that have no effect in Millrace, because their feature is absent or not yet supported. All but one,
+ * which is from earlier releases, come from Kafka 4.4. They are accepted in server.properties and shown by tools.
  */
 export const INERT_BROKER_KEYS: readonly InertKey[] = [
   ['add.partitions.to.txn.retry.backoff.max.ms', int({ min: 0 }), '100'],

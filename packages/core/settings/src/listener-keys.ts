@@ -6,7 +6,7 @@ import { isSecurityKey } from './security-keys.ts'
 
 /** A setting of one listener: `listener.name.clients.plain.sasl.jaas.config` has the listener `clients`, the mechanism `plain` and the key `sasl.jaas.config`. */
 export interface ListenerKey {
-  /** As it is written. It can have dots. */
+  /** The listener name as written, which may contain dots. */
   readonly listener: string
   /** Null if the setting applies to all mechanisms. */
   readonly mechanism: string | null
@@ -15,7 +15,7 @@ export interface ListenerKey {
 
 const PREFIX = 'listener.name.'
 const MECHANISMS = ['plain', 'scram-sha-256', 'scram-sha-512', 'oauthbearer', 'gssapi']
-/** Only these can differ between mechanisms. */
+/** Matches the settings that can be set per SASL mechanism. */
 const OF_MECHANISM = /^(?:sasl\.|connections\.max\.reauth\.ms$)/
 
 /** Security settings of Kafka's clients, and of brokers of Kafka 4.4. They have no effect here, and ignoring them does not weaken security. */
@@ -46,17 +46,23 @@ export function withoutListener(name: string): string {
   return listenerKey(name)?.key ?? name
 }
 
-/** Whether Kafka or Millrace has this setting of a broker, also for one listener. */
+/** Whether this is a Kafka or Millrace broker setting, with or without a listener prefix. */
 export function isBrokerKey(name: string): boolean {
   return isKey(name) || listenerKey(name) !== null
 }
 
-/** Whether a name can only be meant as a TLS, SASL or listener setting. Others may belong to plugins of Kafka. */
+/**
+ * Whether a name is clearly intended as a TLS, SASL or listener setting. Other unknown names may belong to Kafka
+ * plugins.
+ */
 export function isMeantForSecurity(name: string): boolean {
   return /^(?:ssl|sasl|listener\.name)\./.test(name)
 }
 
-/** The setting that is most similar to a misspelled one, also among those of these listeners; null if more than `maxDistance` letters differ from any. */
+/**
+ * Returns the known setting closest to a misspelled name, or null if none is within `maxDistance` edits. The prefixed
+ * settings of `listeners` are also considered.
+ */
 export function nearestBrokerKey(name: string, listeners: readonly string[] = [], maxDistance?: number): string | null {
   const others = function* (names: readonly string[]): Iterable<string> {
     for (const one of [...BROKER_KEYS.keys(), ...OTHER_KEYS, ...names.flatMap(keysOfListener)])

@@ -3,7 +3,7 @@ import { parseList } from './value-rules.ts'
 /** The broker setting that closes log directories to new replicas (KIP-1066). */
 export const CORDONED_LOG_DIRS = 'cordoned.log.dirs'
 
-/** The path without repeated and trailing slashes, as a node names its directories. */
+/** Normalizes a log directory's path as a node does, by removing repeated and trailing slashes. */
 export function directoryPath(text: string): string {
   return text.replace(/\/+/g, '/').replace(/(.)\/$/, '$1')
 }

@@ -22,7 +22,7 @@ export function mirrorSource(settings: Properties): MirrorSource | null {
   return parseBoolean(settings.get('mirror.promoted') ?? '') ? null : mirrorOrigin(settings)
 }
 
-/** The same, also after the promotion. */
+/** Like {@link mirrorSource}, but also returns the source of a mirror topic that has been promoted. */
 export function mirrorOrigin(settings: Properties): MirrorSource | null {
   return parseMirrorSource(settings.get('mirror.source') ?? '')
 }
@@ -50,7 +50,7 @@ export function firstProducerId(clusterWide: Properties): number {
   return first >= 0 ? first : 0
 }
 
-/** How fast a broker with these settings may copy; infinite without a limit. */
+/** Returns the broker's rate limit for mirroring, or Infinity if it has none. */
 export function mirrorBytesPerSecond(broker: Properties): number {
   const rate = parseInteger(broker.get('migration.max.bytes.per.second') ?? '0')
   return rate > 0 && rate < LONG_MAX ? rate : Number.POSITIVE_INFINITY

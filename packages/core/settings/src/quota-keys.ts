@@ -4,7 +4,7 @@ import { int, type Declared, parseList, type ValueRule } from './value-rules.ts'
 const UNLIMITED = '2147483647'
 const ADDRESS_COUNT = /^.+:\s*\d{1,9}$/
 
-/** Parts of the form address:count. The address may be of IPv6, also in brackets. */
+/** Validates a list of `address:count` entries. IPv6 addresses are allowed, with or without brackets. */
 const addressCounts: ValueRule = {
   type: 'string',
   problem: (text) =>
@@ -28,7 +28,10 @@ export function isConnectionLimit(name: string): boolean {
   return name.startsWith('max.connection') && Object.hasOwn(QUOTA_KEYS, name)
 }
 
-/** The limits of a listener if neither it nor the node sets any: above normal use, but too low to exhaust the memory of a node. */
+/**
+ * The default connection limits of a listener. They exceed normal use, but keep connections from exhausting a node's
+ * memory.
+ */
 export const USUAL_CONNECTIONS = { 'max.connections': 20_000, 'max.connections.per.ip': 10_000 } as const
 
 const ONE_LISTENER = 'Use the prefix listener.name.NAME. to set it for a single listener.'

@@ -3,8 +3,9 @@ import { int, list, long, password, text, type Declared } from './value-rules.ts
 const STORE_FORMATS = 'PEM or PKCS12. JKS, the default in Kafka, is accepted only if the file is actually PKCS12.'
 
 /**
- * The settings of TLS, authentication and authorization. Most can be set for one listener with the prefix `listener.name.NAME.`, and those of
- * SASL for one mechanism with `listener.name.NAME.MECHANISM.`. They are read at startup, and validated then if a listener needs them.
+ * The TLS, authentication and authorization settings. Most can be set per listener with the prefix
+ * `listener.name.NAME.`, and SASL settings also per mechanism with `listener.name.NAME.MECHANISM.`. They are read at
+ * startup, and validated if a listener uses them.
  */
 export const SECURITY_KEYS: Readonly<Record<string, Declared>> = {
   'connection.failed.authentication.delay.ms': [

@@ -326,7 +326,7 @@ function brokerDefault(synonym: Synonym): BrokerDefault {
 /** The settings that only mirror topics have. */
 export const MIRROR_SETTINGS: readonly string[] = [...TOPIC_KEYS.keys()].filter((name) => name.startsWith('mirror.'))
 
-/** Sets of settings that Apache Kafka does not know, or only since 4.4. */
+/** Groups of topic settings that Apache Kafka does not have, or added only in 4.4. */
 const EXTENSIONS: readonly (readonly string[])[] = [
   MIRROR_SETTINGS,
   ['backup.enable'],
@@ -341,7 +341,10 @@ const EXTENSIONS: readonly (readonly string[])[] = [
 
 const KAFKA_TOPIC_KEYS = keysWithout(EXTENSIONS.flat())
 
-/** The settings reported to clients for a topic with these overrides. Tools pass them on to Apache Kafka, which rejects unknown ones. */
+/**
+ * Returns the settings to report for a topic, omitting the extensions that it does not use. Tools copy reported
+ * settings to Apache Kafka, which rejects unknown ones.
+ */
 export function listedTopicKeys(own: ReadonlyMap<string, string>): ReadonlyMap<string, ConfigKey> {
   const unused = EXTENSIONS.filter((names) => !names.some((name) => own.has(name)))
   return unused.length === EXTENSIONS.length ? KAFKA_TOPIC_KEYS : keysWithout(unused.flat())

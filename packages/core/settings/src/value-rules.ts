@@ -4,11 +4,11 @@ import type { ConfigType } from './config-key.ts'
 /** The type of a setting, and the check of its text. */
 export interface ValueRule {
   readonly type: ConfigType
-  /** Null if the text is valid, else what it must be. The text follows "KEY=VALUE: ". */
+  /** Returns null if the text is valid. Otherwise returns the requirement, worded to follow "KEY=VALUE: ". */
   problem(text: string): string | null
 }
 
-/** How the tables declare a setting of the broker. */
+/** The declaration of one broker setting in the settings tables. */
 export type Declared = readonly [rule: ValueRule, fallback: string | null, documentation: string, dynamic?: 'dynamic']
 
 interface Range {
@@ -104,7 +104,7 @@ export function parseList(value: string): readonly string[] {
   return [...new Set(parts)].filter((part) => part !== '')
 }
 
-/** A valid value as Kafka shows it: without the spaces that are ignored when it is read. */
+/** Formats a valid value as Kafka displays it, without insignificant whitespace. */
 export function writtenValue({ type }: Pick<ValueRule, 'type'>, value: string): string {
   if (type === 'list') return parseList(value).join(',')
   return type === 'boolean' ? value.trim().toLowerCase() : value.trim()
@@ -140,7 +140,7 @@ function decimalProblem(value: string, { min, max }: Range): string | null {
   return min === undefined ? 'must be a number' : `must be a number of at least ${min}`
 }
 
-/** "a, b or c" */
+/** Formats words as "a, b or c". */
 function formatChoices(words: readonly string[]): string {
   return words.length < 2 ? words.join() : `${words.slice(0, -1).join(', ')} or ${words.at(-1)}`
 }

@@ -36,7 +36,7 @@ function settingOf(line: string): KafkaSetting {
   }
 }
 
-/** Numbers without a meaning that Kafka accepts. */
+/** Settings for which Millrace rejects meaningless numbers that Kafka accepts. */
 const STRICTER = new Set([
   'broker.heartbeat.interval.ms',
   'broker.id',
@@ -52,14 +52,17 @@ const STRICTER = new Set([
 ])
 
 const OTHER_DEFAULTS: Readonly<Record<string, string>> = {
-  // Members learn of a rebalance in the answer to their next heartbeat.
+  // Shorter than in Kafka, because members learn of a rebalance only from their next heartbeat response.
   'group.consumer.heartbeat.interval.ms': '3000',
   'group.consumer.min.heartbeat.interval.ms': '3000',
   'consumer.heartbeat.interval.ms': '3000',
   'log.dir': '/tmp/millrace',
 }
 
-/** In Kafka these can change only the security settings of a listener, not add or remove listeners. Here those are read at the start, and their files whenever they change. */
+/**
+ * Settings that are dynamic in Kafka (to change a listener's security, not to add or remove listeners) but static in
+ * Millrace. Millrace reads them at startup, and reloads the files that they name whenever those change.
+ */
 const FIXED_HERE = new Set([
   'listeners',
   'listener.security.protocol.map',
@@ -140,7 +143,7 @@ describe('combinations of broker settings that Kafka refuses', () => {
     'connections.max.idle.ms=-1',
     'queued.max.request.bytes=0',
     'replica.lag.time.max.ms=soon',
-    // Unlike in Kafka a default adapts to a value that is set.
+    // These are valid because, unlike in Kafka, a default adapts to an explicitly set value.
     'group.consumer.min.heartbeat.interval.ms=5000',
     'group.consumer.session.timeout.ms=6000',
   ])('are not "%s"', (settings) => {

@@ -44,7 +44,8 @@ describe('the declarations', () => {
       'segment.ms': '604800000',
       'unclean.leader.election.enable': 'false',
     })
-    // Kafka has 37. Mirror topics add four, backups one, delete protection one, and the scheduler two.
+    // Kafka has 37 topic settings. Millrace adds 4 for mirror topics, 1 for backups, 1 for delete protection and 2 for
+    // the scheduler.
     expect(TOPIC_KEYS.size).toBe(45)
   })
 

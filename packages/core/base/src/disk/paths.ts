@@ -1,6 +1,7 @@
-// Nodes join names with slashes, which Windows takes, too. But the directories in their settings are written as the user's system writes them.
+// Nodes join paths with forward slashes, which Windows accepts too. But configured directories may use the operating
+// system's own path syntax.
 
-/** `C:\`, `C:/` or `\\server\share\`. In other paths a backslash may be part of a name. */
+/** Matches a Windows root: `C:\`, `C:/` or `\\server\share\`. In any other path, a backslash may be part of a name. */
 const WINDOWS_ROOT = /^(?:[a-z]:[\\/]|\\\\[^\\/]+[\\/][^\\/]+(?:[\\/]|$))/i
 
 /** The parent directory of a path. A root, and `.`, are their own parents. */
@@ -15,7 +16,7 @@ export function baseName(path: string): string {
   return rest.slice(last + 1)
 }
 
-/** `last` is the position of the last separator in `rest`, or -1. */
+/** Splits a path into its root and the rest. `last` is the index of the last separator in `rest`, or -1. */
 function splitPath(path: string): { readonly root: string; readonly rest: string; readonly last: number } {
   const drive = WINDOWS_ROOT.exec(path)?.[0]
   const root = drive ?? (path.startsWith('/') ? '/' : '')

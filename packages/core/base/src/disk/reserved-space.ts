@@ -2,16 +2,18 @@ import { IoError } from '../errors/errors.ts'
 import { tryAppend } from './small-file.ts'
 import type { Disk, File } from '../world/world.ts'
 
-/** The name of the file in a log directory. */
+/** The name of the file that reserves space in a log directory. */
 const FILE = 'reserved-space'
 /** The file is filled with repetitions of this many random bytes. Zeros would use no space on a file system with compression. */
 const PIECE_BYTES = 64 * 1024
-/** A start writes less than this, not counting the replay of the journal. */
+/** An upper bound on the bytes that a node writes at startup, excluding journal replay. */
 const START_BYTES = 16 * 1024 * 1024
 
 /**
- * A file that reserves disk space. If another program fills the disk completely, segments cannot be deleted either, because the new log start must be
- * written to a checkpoint or the journal first. So this file is deleted when the disk is full, and created again when there is space.
+ * A file that reserves disk space. It is deleted when the disk is full, and recreated once there is room.
+ *
+ * Without it, a completely full disk would even prevent deleting segments, because the new log start offset must first
+ * be written to a checkpoint or the journal.
  */
 export class ReservedSpace {
   readonly bytes: number
@@ -29,7 +31,7 @@ export class ReservedSpace {
     return this.state === 'held'
   }
 
-  /** Checks whether the file exists from an earlier process. */
+  /** Checks whether an earlier process has left the file behind. */
   detect(done: () => void): void {
     this.disk.open(this.path, 'read', (error, file) => {
       if (error !== null) return done()
@@ -75,7 +77,10 @@ export class ReservedSpace {
   }
 }
 
-/** Deletes the reserved file if the disk has too little space for a start. Must be called before anything is written to a log directory. */
+/**
+ * Deletes the reserved file if the disk has too little space for startup. Call this before writing anything to a log
+ * directory.
+ */
 export function freeSpaceForStartup(disk: Disk, directory: string, done: () => void): void {
   disk.volume(directory, (error, volume) => {
     if (error !== null || volume.freeBytes >= START_BYTES) return done()

@@ -2,7 +2,7 @@ import { IoError } from '../errors/errors.ts'
 import { parentPath } from './paths.ts'
 import type { Disk, Done, File } from '../world/world.ts'
 
-/** Larger than any checkpoint or meta.properties. */
+/** The default size limit, which is larger than any checkpoint or meta.properties file. */
 const MAX_BYTES = 64 * 1024 * 1024
 
 /**
@@ -21,8 +21,9 @@ export function readSmallFile(disk: Disk, path: string, done: Done<Uint8Array | 
 }
 
 /**
- * Replaces a small file atomically: readers find the old or the new content, also after a crash, and the new one after `done` was called
- * without an error. A crash or an error may leave `NAME.tmp` in the directory, which the next call overwrites.
+ * Replaces a small file atomically, so that readers see either the old or the new content, even after a crash. The new
+ * content is durable once `done` reports success. A crash or an error may leave `NAME.tmp` behind, which the next call
+ * overwrites.
  */
 export function replaceSmallFile(
   disk: Disk,

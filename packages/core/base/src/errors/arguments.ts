@@ -7,7 +7,7 @@ export interface Validator {
   /** The description that follows "must be", such as `a list of strings`. */
   readonly expected: string
   readonly fits: (value: unknown) => boolean
-  /** Checks the parts of a valid value. */
+  /** Validates the elements or properties of a value that has the right type. */
   readonly parts?: (value: object, context: ArgumentContext) => void
   /** Whether `undefined` is allowed. */
   readonly optional?: boolean
@@ -15,7 +15,10 @@ export interface Validator {
   readonly secret?: boolean
 }
 
-/** The position of a value: the called function, and the path inside the argument, which is empty for the argument itself. */
+/**
+ * Where a value was passed: the function that was called, and the path within its argument. The path is empty for the
+ * argument itself.
+ */
 export interface ArgumentContext {
   readonly call: string
   readonly path: string
@@ -24,12 +27,15 @@ export interface ArgumentContext {
   readonly hint?: string | undefined
 }
 
-/** Throws a `MillraceError` CONFIG_INVALID with the argument's name, its value and what is expected. */
+/**
+ * Validates an argument. On failure, throws `MillraceError` CONFIG_INVALID with its name, its value and what was
+ * expected.
+ */
 export type Check = (call: string, validator: Validator, value: unknown) => void
 
 const MAX_WARNINGS = 100
 
-/** The part of Node's `process` that prints warnings. This package has no access to it. */
+/** The part of Node's `process` that prints warnings. It is passed in because this package cannot access `process`. */
 export interface WarningEmitter {
   emitWarning(message: string, options: { readonly type: string; readonly code: string }): void
 }
@@ -100,7 +106,7 @@ export const secret: Validator = {
 }
 export const flag: Validator = { expected: 'true or false', fits: (value) => typeof value === 'boolean' }
 
-/** The types of a setting's value. */
+/** Accepts the types that a setting's value can have. */
 export const simple: Validator = {
   expected: 'a string, a number or a boolean',
   fits: (value) => ['string', 'number', 'boolean'].includes(typeof value),
@@ -111,7 +117,7 @@ export function numberAtLeast(min: number): Validator {
   return { expected: `a number of at least ${min}`, fits: (value) => typeof value === 'number' && value >= min }
 }
 
-/** For numbers whose range is checked elsewhere. */
+/** Accepts any integer. Use it where the range is checked elsewhere. */
 export const whole: Validator = { expected: 'an integer', fits: (value) => Number.isSafeInteger(value) }
 
 export function integerAtLeast(min: number): Validator {
@@ -141,7 +147,7 @@ export function orNull(validator: Validator, expected = `${validator.expected} o
   }
 }
 
-/** `expected` describes the list. */
+/** Accepts a list whose items pass `validator`. `expected` describes the whole list in error messages. */
 export function listOf(validator: Validator, expected = 'a list'): Validator {
   return {
     expected,
@@ -153,7 +159,7 @@ export function listOf(validator: Validator, expected = 'a list'): Validator {
   }
 }
 
-/** An object with any property names. */
+/** Accepts an object with any property names, whose values pass `validator`. */
 export function recordOf(validator: Validator, expected: string): Validator {
   return {
     expected,
@@ -173,11 +179,14 @@ export interface Refusal {
 
 /** How unknown properties are treated. */
 export interface UnknownNames {
-  /** Hints for names of other clients, such as `use bootstrap`. */
+  /** Hints for option names from other Kafka clients, such as `use bootstrap`. */
   readonly instead?: Readonly<Record<string, string>>
-  /** Returns an error for a property that must not be ignored, because the application relies on it; otherwise null. */
+  /**
+   * Returns a refusal for an unknown property that is unsafe to ignore because the application relies on it. Otherwise
+   * returns null.
+   */
   readonly refusal?: (name: string, value: unknown) => Refusal | null
-  /** Applications may add their own properties to such objects. There is a warning only for names that are similar to a known one. */
+  /** Whether applications may add their own properties. If so, only names that resemble a known one cause a warning. */
   readonly open?: boolean
 }
 

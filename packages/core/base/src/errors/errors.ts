@@ -66,7 +66,7 @@ export function isResourceShortage({ code }: { readonly code: IoErrorCode }): bo
   return code === 'ENOSPC' || code === 'EMFILE' || code === 'ENOMEM' || code === 'EAGAIN' || code === 'EBUSY'
 }
 
-/** Adds code and path to the message, unless it has them already, as messages of the operating system do. */
+/** Adds the error code and path to a message, unless it already includes them, as operating system messages do. */
 function withCodeAndPath(message: string, code: IoErrorCode, path: string): string {
   const coded = message.includes(code) ? message : `${message} (${code})`
   return coded.includes(path) ? coded : `${coded} ${path}`

@@ -14,7 +14,7 @@ export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   return concatInto(new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0)), parts)
 }
 
-/** Copies bytes to position `at` of `into`, unless they are a view of that very memory. */
+/** Copies bytes to position `at` of `into`, unless they already occupy exactly that memory. */
 export function copyUnlessInPlace(bytes: Uint8Array, into: Uint8Array, at: number): void {
   if (bytes.byteOffset !== into.byteOffset + at || bytes.buffer !== into.buffer) into.set(bytes, at)
 }

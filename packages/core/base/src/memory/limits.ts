@@ -15,42 +15,60 @@ export interface Limit {
 const limit = (value: number, min: number): Limit => ({ value, min })
 
 /**
- * The internal limits of a node: windows, caches, sizes of files, work per turn and intervals. They are not settings, and clients notice them
- * only as speed. The simulator shrinks them, so that a short run crosses the thresholds that a node meets only when it is large or old.
+ * The internal limits of a node: windows, caches, file sizes, work per event loop turn, and intervals. They are not
+ * settings, and affect only performance.
+ *
+ * The simulator shrinks them, so that a short run crosses thresholds that only a large or long-running node would
+ * otherwise reach.
  */
 export const LIMIT_TABLE = {
   // Storage: caches and reads.
-  /** The recent appends that a log directory keeps in memory. */
+  /** The size of a log directory's cache of recent appends. */
   tailCacheBytes: limit(32 * MIB, 512),
-  /** The indexes that a log directory keeps in memory. */
+  /** The size of a log directory's cache of segment indexes. */
   indexCacheBytes: limit(16 * MIB, 64),
-  /** The segment files that a log directory keeps open. `millrace server` raises it if the process has enough descriptors. */
+  /**
+   * How many segment files a log directory keeps open. `millrace server` raises this limit if the process has enough
+   * file descriptors.
+   */
   openFiles: limit(1024, 1),
-  /** The maximum bytes of one read of a log, whatever a client asks for. */
+  /** The maximum size of one log read, regardless of how much a client requests. */
   readBytes: limit(8 * MIB, 128),
   /** The minimum bytes read at once, so that small limits do not cause many small reads. */
   readAheadBytes: limit(16 * KIB, 64),
-  /** The maximum bytes that are read at once only to find an offset. With a large `index.interval.bytes` that takes several reads. */
+  /**
+   * The maximum size of a read that only searches for an offset. With a large `index.interval.bytes`, the search takes
+   * several reads.
+   */
   offsetScanBytes: limit(MIB, 64),
   /** Scanning this many bytes costs more than an index lookup. */
   wastedReadBytes: limit(64 * KIB, 1),
-  /** Bytes that are read at once to check, copy or salvage a segment. */
+  /** The read size for checking, copying or salvaging a segment. */
   segmentChunkBytes: limit(MIB, 512),
-  /** Bytes that are read at once on the event loop to find a batch. */
+  /** The size of the blocking reads that search for a batch. */
   headerChunkBytes: limit(64 * KIB, 512),
-  /** Index entries in memory before they are written: those of 4 MiB of log at the default interval. */
+  /**
+   * How many index entries are buffered before they are written. At the default index interval, they cover 4 MiB of
+   * log.
+   */
   indexSpillEntries: limit(1024, 1),
-  /** A sync writes the index entries in memory if they cover more of the log than this, because a start after a crash reads that part. */
+  /**
+   * A sync flushes the buffered index entries if they cover more log bytes than this, because crash recovery has to
+   * read the unindexed part.
+   */
   unindexedBytes: limit(256 * KIB, 1),
   /** Reads in a segment of up to this size are fast without an index. */
   smallSegmentBytes: limit(2 * MIB, 1),
 
   // Storage: writes and the journal.
-  /** The appends that one log may delay, to write them to its segment together. */
+  /** How many appended bytes a log may buffer, so that it can write them to its segment together. */
   delayedBytesPerLog: limit(256 * KIB, 1),
-  /** The same for all logs of a directory. They stay in the tail cache, and should be a small part of it. */
+  /**
+   * How many appended bytes all logs of a directory may buffer. They are held in the tail cache, so this should be a
+   * small fraction of its size.
+   */
   delayedBytes: limit(4 * MIB, 1),
-  /** The maximum time that such a write is delayed. */
+  /** The maximum time that an append is buffered before it is written to its segment. */
   delayedWriteUs: limit(SECOND_US, 1000),
   /** A journal file grows in steps of up to this size, because a write that extends a file costs several times more than one that does not. */
   journalGrowthBytes: limit(MIB, 4 * KIB),
@@ -70,49 +88,73 @@ export const LIMIT_TABLE = {
    * A lower threshold does not pay off: syncing appends of 70 KiB takes a third more CPU time and is no faster.
    */
   largeAppendBytes: limit(96 * KIB, 1),
-  /** The bytes that a disk may have in flight at least. The window grows up to 64 times as much. */
+  /** The minimum size of a disk's window of in-flight bytes. The window can grow to 64 times this size. */
   ioWindowBytes: limit(512 * KIB, 4 * KIB),
-  /** The journal's next checkpoint begins after this many bytes of large appends, because a start after a crash reads them. */
+  /** A journal checkpoint begins after this many bytes of large appends, because crash recovery has to read them. */
   largeAppendCheckpointBytes: limit(256 * MIB, KIB),
-  /** The maximum time between a change and the journal's next checkpoint, so that a start replays little. */
+  /** The maximum time from a change to the next journal checkpoint, which keeps the replay at startup short. */
   journalCheckpointUs: limit(60 * SECOND_US, SECOND_US),
-  /** Without further changes the checkpoint comes after one or two of these intervals, so that a start of an idle node replays nothing. */
+  /**
+   * The journal takes a checkpoint after one or two of these intervals without changes, so that an idle node restarts
+   * with nothing to replay.
+   */
   journalQuietUs: limit(5 * SECOND_US, SECOND_US / 4),
-  /** A larger state of a log's producers goes to a snapshot file of its own, not into the file of settled logs. */
+  /**
+   * A log's producer state is stored in the settled-logs file up to this size, and in a separate snapshot file if it is
+   * larger.
+   */
   settledStateBytes: limit(2048, 0),
-  /** The file of settled logs, which a start reads into memory. Logs for which it has no space are checked after a crash. */
+  /**
+   * The maximum size of the settled-logs file, which is loaded at startup. Logs that do not fit in it are checked after
+   * a crash.
+   */
   settledFileBytes: limit(32 * MIB, 1),
-  /** The logs whose entries for that file are made in one turn. */
+  /** How many entries of the settled-logs file are built in one event loop turn. */
   settledLogsPerTurn: limit(1000, 1),
 
   // Storage: the state of producers.
-  /** A log usually takes a snapshot after this many bytes, which a start or a truncation reads to restore its producers. */
+  /**
+   * The usual number of log bytes between producer snapshots. A startup or truncation rereads these bytes to rebuild
+   * the producer state.
+   */
   producerSnapshotIntervalBytes: limit(3 * MIB, 256),
-  /** A state up to this size is always written whole. Of a larger one most snapshots have only the changes. */
+  /** Producer state up to this size is always written in full. Above it, most snapshots are incremental. */
   wholeProducerStateBytes: limit(32 * KIB, 0),
-  /** The maximum number of such increments after one whole snapshot. A start reads them all. */
+  /** The maximum number of incremental producer snapshots after a full one. All of them are read at startup. */
   producerIncrements: limit(256, 1),
-  /** The producers or aborted transactions that one turn encodes, loads or examines for expiry: some milliseconds. */
+  /**
+   * How many producers or aborted transactions are encoded, loaded or checked for expiry per event loop turn. This
+   * takes a few milliseconds.
+   */
   producerStepEntries: limit(8192, 1),
-  /** The bytes of a snapshot that one turn writes. */
+  /** How many bytes of a producer snapshot are written per event loop turn. */
   producerSnapshotWriteBytes: limit(MIB, 1),
-  /** The obsolete snapshots of a log that one turn removes. */
+  /** How many of a log's obsolete producer snapshots are removed per event loop turn. */
   producerSnapshotRemovals: limit(128, 1),
 
   // Storage: background work.
-  /** Logs that are created or opened in parallel. */
+  /** How many logs are created or opened in parallel. */
   parallelLogs: limit(16, 1),
-  /** Parallel syncs of segments. Reads and the journal's writes need the disk and the thread pool, too. */
+  /**
+   * How many segments are synced in parallel. Kept low, because reads and journal writes also need the disk and the
+   * thread pool.
+   */
   parallelSyncs: limit(2, 1),
-  /** The steps of background work in one turn of the event loop, such as segments or batches. Its time usually ends a turn earlier. */
+  /**
+   * The maximum steps of background work (such as segments or batches) per event loop turn. The time limit is usually
+   * reached first.
+   */
   backgroundSteps: limit(50_000, 1),
-  /** Background work decompresses a batch of up to this size within its turn. Another thread would cost a turn for each batch. */
+  /**
+   * Background work decompresses batches up to this size synchronously. Using another thread would cost an event loop
+   * turn per batch.
+   */
   backgroundInflateBytes: limit(MIB, 0),
-  /** The segments of a log whose files are renamed in one turn, to remove them. */
+  /** How many segments of a log are renamed for deletion per event loop turn. */
   removedSegments: limit(64, 1),
   /** The directory of a deleted log is removed file by file if it has more than this many. */
   removedDirectoryFiles: limit(256, 0),
-  /** Bytes that are read at once to look at the records of a segment. */
+  /** The read size for scanning the records of a segment. */
   recordChunkBytes: limit(512 * KIB, 512),
   /** Bytes that compaction collects before it writes them. */
   compactionWriteBytes: limit(512 * KIB, 1),
@@ -120,23 +162,29 @@ export const LIMIT_TABLE = {
   mergedSegments: limit(64, 2),
 
   // Replication.
-  /** Bytes that may be sent to a follower and not acknowledged. Replicas that catch up use at most half, so that the others stay in sync. */
+  /**
+   * The maximum unacknowledged bytes in flight to a follower. Replicas that are catching up may use only half, so that
+   * in-sync replicas do not fall behind.
+   */
   replicationWindowBytes: limit(8 * MIB, 512),
-  /** Bytes of batches in one frame to a follower. */
+  /** The limit on batch bytes in one frame to a follower. */
   replicationFrameBytes: limit(MIB, 256),
   /** The transport rejects frames of more than 16 MiB, so a batch larger than this is sent in pieces. */
   replicationPieceBytes: limit(4 * MIB, 64),
-  /** Messages of each kind in one frame to a leader. A broker that starts follows all of its partitions at once. */
+  /**
+   * The maximum number of messages of each kind in one frame to a leader. A starting broker has messages for all its
+   * partitions at once.
+   */
   followerFrameMessages: limit(20_000, 1),
 
   // The broker and its coordinators.
-  /** Partitions in one request that changes ISRs. */
+  /** The maximum number of partitions in one ISR change request. */
   isrChangesPerRequest: limit(500, 1),
-  /** Partitions whose ISR change waits for the controller's response. Further changes wait in the broker. */
+  /** How many ISR changes may await the controller's response. Further changes are queued in the broker. */
   isrChangesInFlight: limit(1000, 1),
-  /** Damaged or empty replicas in one report to the controller. */
+  /** The maximum number of damaged or empty replicas in one report to the controller. */
   replicasPerReport: limit(500, 1),
-  /** The replicas that one turn creates, updates or removes after a change of the metadata, or checks for retention. */
+  /** How many replicas are processed per event loop turn, when applying a metadata change or checking retention. */
   replicasPerTurn: limit(200, 1),
   /** The bytes in flight in each direction of a client connection that is proxied through another node. Must be the same on all nodes. */
   nodeStreamWindowBytes: limit(MIB, 256),
@@ -144,71 +192,83 @@ export const LIMIT_TABLE = {
   checkpointIntervalUs: limit(5 * SECOND_US, SECOND_US / 4),
   /** How often expired producers are removed, as in Kafka. */
   producerExpiryIntervalUs: limit(600 * SECOND_US, SECOND_US),
-  /** How many appends a truncation can undo in the state of the producers without reading the log again. */
+  /** How many appends a truncation can undo in the producer state without rereading the log. */
   undoAppends: limit(1024, 1),
   /** Finished entries are removed from the front of a queue in groups of this size. */
   queueCompactionEntries: limit(1024, 1),
-  /** The bytes of records that coordinators load or write in one turn of the event loop: some milliseconds. */
+  /** How many record bytes the coordinators load or write per event loop turn. This takes a few milliseconds. */
   coordinatorTurnBytes: limit(256 * KIB, 256),
-  /** The last changes of topics that the group coordinator remembers. A group that has missed more looks up all its topics again. */
+  /**
+   * How many recent topic changes the group coordinator remembers. A group that has missed more looks up all its topics
+   * again.
+   */
   recentTopicChanges: limit(10_000, 1),
-  /** The committed offsets or transactional ids that one turn examines for expiry. */
+  /** How many committed offsets or transactional IDs are checked for expiry per event loop turn. */
   offsetExpiryLooks: limit(20_000, 1),
-  /** The offsets or ids that one turn expires. They are one write, and requests wait for it. */
+  /**
+   * How many offsets or transactional IDs are expired per event loop turn. They form a single write, which requests
+   * have to wait for.
+   */
   offsetExpiryChanges: limit(1000, 1),
-  /** The committed offsets whose lag is computed in one turn. They take much less than a millisecond. */
+  /** How many committed offsets have their lag computed per event loop turn. This takes well under a millisecond. */
   lagOffsetsPerTurn: limit(500, 1),
-  /** The disk reads per lag computation for finding the records at committed offsets. */
+  /** How many disk reads one lag computation may use to find the records at committed offsets. */
   lagSearchReads: limit(1000, 1),
-  /** The maximum size of each such read, except for its first batch. */
+  /** The maximum size of a disk read for the lag computation. The first batch may exceed it. */
   lagSearchBytes: limit(256 * KIB, 1),
-  /** The committed offsets for which the first record is cached. */
+  /** The capacity of the cache of the first record at each committed offset. */
   lagSearches: limit(100_000, 1),
-  /** The expiry of that cache, because compaction may have removed the record. */
+  /**
+   * How long the first record at a committed offset stays cached. Entries expire because compaction may remove the
+   * record.
+   */
   lagSearchAgainUs: limit(600 * SECOND_US, SECOND_US),
 
   // Share groups.
-  /** One read of records that were never delivered. It serves many fetches. */
+  /** The read size for records that have not been delivered yet. One read serves many fetches. */
   shareReadBytes: limit(MIB, 1),
-  /** One read of records that are delivered again, which are usually few. */
+  /** The read size for redelivered records, of which there are usually few. */
   shareRereadBytes: limit(64 * KIB, 1),
-  /** The results of such reads, for all share partitions of a broker. */
+  /** The size of the read cache for all share partitions of a broker. */
   shareCacheBytes: limit(64 * MIB, 1),
-  /** The states in one request to a share coordinator. Each can have 20,000 batches of 20 bytes, and all must fit into one frame. */
+  /**
+   * The maximum number of share partition states in one request to a share coordinator. Each can have 20,000 batches of
+   * 20 bytes, and all must fit into one frame.
+   */
   shareStatesPerRequest: limit(16, 1),
-  /** The runs of records whose dead letters a share partition writes at the same time. */
+  /** How many runs of records a share partition writes to the dead letter topic concurrently. */
   deadLetterRuns: limit(32, 1),
-  /** One batch of dead letters. Only a single dead letter makes a larger one. */
+  /** The maximum size of a batch of dead letters, unless a single dead letter is larger. */
   deadLetterBatchBytes: limit(MIB, 1),
 
   // Uploads to tiered storage.
-  /** The segments of a page, and the most that a manifest lists itself. */
+  /** The number of segments per manifest page, and the maximum that a manifest lists inline. */
   manifestSegments: limit(256, 1),
-  /** Parallel uploads of segments. Half as many retries run beside them. */
+  /** The number of parallel segment uploads. Half as many retries may run in addition. */
   uploads: limit(4, 1),
-  /** What an upload reads from the log at a time. */
+  /** How many bytes an upload reads from the log at a time. */
   uploadPieceBytes: limit(MIB, 1),
   /** The size at which a pack of a restore point is full. */
   packBytes: limit(16 * MIB, 8 * KIB),
-  /** Larger restore points are stored as differences from a base. */
+  /** Restore points above this size are stored as differences from a base. */
   unbasedPointBytes: limit(64 * KIB, 0),
 
   // Reads from tiered storage.
-  /** The batches that share an index entry and a checksum in a segment object. */
+  /** The size of a block: a group of batches that share an index entry and a checksum in a segment object. */
   remoteBlockBytes: limit(64 * KIB, 1),
-  /** The blocks that are downloaded and cached together. */
+  /** The size of a chunk: a group of blocks that are downloaded and cached together. */
   remoteChunkBytes: limit(4 * MIB, 512),
-  /** The chunks in memory, including those that are being downloaded. One chunk is always allowed. */
+  /** The memory limit for chunks, including those being downloaded. One chunk is always allowed. */
   remoteChunkMemoryBytes: limit(64 * MIB, 1),
-  /** One write to the disk cache. A write of the journal may have to wait for it. */
+  /** The size of one write to the disk cache. Kept small, because a journal write may have to wait for it. */
   remoteCacheWriteBytes: limit(512 * KIB, 512),
-  /** The memory for each of three kinds: manifests, indexes of segments, and the descriptions of cached chunks. */
+  /** The memory limit that applies separately to manifests, segment indexes and the descriptions of cached chunks. */
   remoteIndexBytes: limit(16 * MIB, 1),
-  /** Parallel downloads of chunks. As many lookups of offsets, and as many searches, run beside them. */
+  /** The number of parallel chunk downloads. The same limit applies separately to offset lookups and to searches. */
   remoteDownloads: limit(8, 1),
-  /** How many of each of these may wait. */
+  /** The maximum length of each of the queues for downloads, offset lookups and searches. */
   remoteQueueEntries: limit(10_000, 16),
-  /** The chunks that are downloaded ahead of a sequential reader. */
+  /** How many chunks are downloaded ahead of a sequential reader. */
   remoteReadAheadChunks: limit(4, 0),
   /** A chunk is not evicted for this long after a reader has asked for it. */
   remotePinUs: limit(2 * SECOND_US, SECOND_US / 4),
@@ -216,49 +276,64 @@ export const LIMIT_TABLE = {
   // The controller and Raft.
   /** The memory for the newest Raft entries. */
   raftTailBytes: limit(8 * MIB, 1),
-  /** The entries in one message to a Raft follower. */
+  /** The size limit for the entries in one append message to a Raft follower. */
   raftAppendBytes: limit(256 * KIB, 1),
-  /** The maximum number of such messages in flight to one follower. */
+  /** The maximum number of append messages in flight to one Raft follower. */
   raftInflightAppends: limit(16, 1),
-  /** The entries that are read from the Raft store at once. */
+  /** How many bytes of entries are read from the Raft store at a time. */
   raftReadBytes: limit(MIB, 1),
-  /** The changes that the Raft store keeps in memory and in its log file, before it sorts them into a table. */
+  /**
+   * The size of the Raft store's write buffer. Changes stay in memory and in its log file until they are sorted into a
+   * table.
+   */
   raftStoreBufferBytes: limit(8 * MIB, 64 * KIB),
-  /** The part of a snapshot in one message to a controller. */
+  /** The size of a snapshot chunk that is sent to a controller. */
   snapshotChunkBytes: limit(256 * KIB, 256),
   /** The decisions of one turn are split into several Raft entries above this size. */
   metadataEntryBytes: limit(MIB, 1),
   /** The memory for the committed entries that a controller keeps for brokers. A broker that is further behind gets a snapshot. */
   metadataHistoryBytes: limit(16 * MIB, 1),
-  /** In a large cluster it keeps this much for each partition instead: about the size of a snapshot, which is cheaper from there on. */
+  /**
+   * In a large cluster, the metadata history holds this many bytes per partition instead. That is about the size of a
+   * snapshot, so a longer history would cost more than sending a snapshot.
+   */
   metadataHistoryPartitionBytes: limit(128, 0),
-  /** The metadata in one message to a broker. Heartbeats use the same connection and must not wait long. */
+  /** The size limit for one metadata message to a broker. Heartbeats use the same connection and must not wait long. */
   metadataFrameBytes: limit(64 * KIB, 256),
-  /** The brokers that get a snapshot of the metadata at the same time. Raft's messages use the same network. */
+  /** How many brokers receive a metadata snapshot at the same time. Limited because Raft messages share the network. */
   metadataTransfers: limit(8, 1),
-  /** The metadata that one turn sends to all brokers. */
+  /** How many bytes of metadata are sent to all brokers per event loop turn. */
   metadataSendBytes: limit(2 * MIB, 1),
-  /** The metadata that a broker has received and not applied. Beyond that it applies as much as it receives, which slows the sender down. */
+  /**
+   * The limit on metadata that a broker has received but not applied. Above it, the broker applies as much as it
+   * receives, which slows the sender down.
+   */
   metadataBacklogBytes: limit(32 * MIB, 1),
-  /** The changed partitions after which a node applies no further entry in the same turn. */
+  /** After this many partition changes, a node leaves further metadata entries for the next event loop turn. */
   metadataTurnChanges: limit(2000, 1),
-  /** The records of a snapshot that one turn encodes or loads. */
+  /** How many snapshot records are encoded or loaded per event loop turn. */
   snapshotTurnRecords: limit(2000, 1),
-  /** The bytes of a snapshot file that one turn checks or writes. */
+  /** How many bytes of a snapshot file are checked or written per event loop turn. */
   snapshotTurnBytes: limit(4 * MIB, 64),
-  /** After a larger snapshot than this, the log must grow by the size of that snapshot before the next one is taken. */
+  /** If a snapshot is larger than this, the log must grow by the snapshot's size before the next one is taken. */
   cheapSnapshotBytes: limit(16 * MIB, 1),
-  /** The metadata that may wait in the connection to a broker. */
+  /** How many bytes of metadata may be queued on the connection to a broker. */
   metadataQueuedBytes: limit(256 * KIB, 256),
-  /** The partitions that the active controller decides on in one turn, and so in one part of a split decision. */
+  /** How many partitions the active controller handles per event loop turn. A split decision has parts of this size. */
   decisionPartitions: limit(1000, 1),
   /** The next part of a split decision waits while this many entries are not committed. */
   uncommittedParts: limit(16, 1),
-  /** A cluster with more partitions divides its decisions from then on, which excludes nodes of older releases. */
+  /**
+   * Once a cluster has more partitions than this, its controller splits large decisions into parts. Nodes of older
+   * releases do not support that.
+   */
   undividedPartitions: limit(5000, 0),
-  /** The requests of clients that may wait for their turn in the active controller. */
+  /** The total size of the client requests that may be queued in the active controller. */
   waitingDecisionBytes: limit(64 * MIB, 8 * KIB),
-  /** A broker that should lead this many more partitions gets them without waiting for the next periodic check. */
+  /**
+   * If a broker should lead this many more partitions than it does, leadership moves to it without waiting for the
+   * periodic check.
+   */
   displacedLeaders: limit(100, 1),
   /** How many partitions automatic balancing looks at in one step. */
   balancerPartitions: limit(1000, 1),
@@ -270,49 +345,69 @@ export const LIMIT_TABLE = {
   // The listener.
   /** A connection that buffers no more than this continues reading while the request budget is exhausted. */
   exemptRequestBytes: limit(32 * KIB, 64),
-  /** The responses of all connections. */
+  /** The memory budget for the responses of all connections. */
   responseBudgetBytes: limit(512 * MIB, 1024),
   /** The maximum size of a response while the response budget is exhausted: enough to make progress. */
   reducedResponseBytes: limit(MIB, 256),
-  /** The requests of one connection that are in progress. */
+  /** The maximum number of requests in progress on one connection. */
   pendingRequests: limit(64, 1),
-  /** The bytes of these requests. */
+  /** The size limit for all requests in progress on one connection. */
   pendingRequestBytes: limit(16 * MIB, 1),
-  /** A connection begins no request while this much of its responses is not written. */
+  /** A connection starts no new request while this many response bytes are waiting to be written. */
   unwrittenResponseBytes: limit(MIB, 1),
-  /** The partitions that one turn adds to a Metadata response: some milliseconds. */
+  /** How many partitions are added to a Metadata response per event loop turn. This takes a few milliseconds. */
   describedPartitionsPerTurn: limit(5000, 1),
-  /** A partition is read in pieces of this size, each into one buffer of the pool. Clients request as much by default. */
+  /**
+   * A fetch reads a partition in pieces of this size, each into one pooled buffer. It matches the clients' default
+   * fetch size.
+   */
   fetchPieceBytes: limit(MIB, 512),
-  /** The buffers in the pool of a node. */
+  /** The number of fetch buffers in a node's pool. */
   fetchBuffers: limit(32, 1),
-  /** The buffers that one fetch can borrow. A connection reads for one fetch at a time. */
+  /** How many pooled buffers one fetch can borrow. A connection reads for only one fetch at a time. */
   buffersPerFetch: limit(8, 1),
-  /** The partitions of all fetch sessions, because a client can name any number of them. Each takes about 400 bytes. */
+  /**
+   * The maximum number of partitions in all fetch sessions. Each takes about 400 bytes, and a client could list any
+   * number.
+   */
   fetchSessionPartitions: limit(300_000, 1),
-  /** A gzip batch up to this size is validated at once, because another thread costs more than the work. Faster codecs get a multiple. */
+  /**
+   * A gzip batch up to this size is validated synchronously, which is cheaper than using another thread. For faster
+   * codecs, the limit is a multiple of this.
+   */
   syncCompressedBytes: limit(32 * KIB, 0),
-  /** The reused memory into which such batches are decompressed. A batch that needs more is validated in a later turn. */
+  /**
+   * The size of the reusable buffer for synchronous decompression. A batch that does not fit is validated in a later
+   * event loop turn.
+   */
   syncDecompressedBytes: limit(4 * MIB, 64),
-  /** How often a struct of a message is read or written before functions are generated for it. Generating them would slow down a start. */
+  /**
+   * How many times a message struct is read or written before code is generated for it. Generating all code up front
+   * would slow down startup.
+   */
   interpretedStructUses: limit(32, 0),
-  /** The clients whose traffic is metered separately. They choose their ids, so there can be any number of them. */
+  /**
+   * How many clients have their traffic metered separately. Clients choose their own IDs, so the number must be capped.
+   */
   trafficClients: limit(500, 1),
-  /** The pairs of a client and a topic whose traffic is metered. */
+  /** How many (client, topic) pairs have their traffic metered. */
   trafficClientTopics: limit(1000, 1),
-  /** The combinations of client, topic and error whose rejected batches are counted. */
+  /** How many (client, topic, error) combinations have their rejected batches counted. */
   trafficRejections: limit(200, 1),
 } as const satisfies Record<string, Limit>
 
 /** The name of an internal limit. */
 export type LimitName = keyof typeof LIMIT_TABLE
 
-/** Other values for some limits. */
+/** Overrides for some of the limits. */
 export type LimitValues = Readonly<Partial<Record<LimitName, number>>>
 
 const current = Object.fromEntries(Object.entries(LIMIT_TABLE).map(([name, { value }]) => [name, value]))
 
-/** The current value of each limit. Read it where it is used, and do not copy it into a constant of a module. */
+/**
+ * The current value of each limit. Limits can be overridden, so read them at the point of use instead of copying them
+ * into module constants.
+ */
 export const LIMITS = current as { readonly [Name in keyof typeof LIMIT_TABLE]: number }
 
 /**

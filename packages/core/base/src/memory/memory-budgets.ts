@@ -1,22 +1,28 @@
-// How a process divides the memory that it may use. Every cache, queue and buffer that clients can fill has its row here.
+// Divides a process's memory into budgets. Every cache, queue and buffer that clients can fill is listed here.
 import { LIMIT_TABLE, overrideLimits } from './limits.ts'
 
 const MIB = 2 ** 20
 /** What a process needs without any load: Node, the code and its heap. */
 const IDLE_BYTES = 128 * MIB
-/** The part of the rest that is given to budgets. The other part is for partitions, connections and garbage, which have none. */
+/**
+ * The fraction of memory above `IDLE_BYTES` that goes to budgets. The rest is for partitions, connections and garbage,
+ * which have no budget.
+ */
 const BUDGETED_SHARE = 0.75
 const MIN_BUDGET_BYTES = 2 * MIB
 
-/** With less a node still starts, but a few busy clients can get it killed. */
+/**
+ * The recommended minimum memory of a node. It still starts with less, but a few busy clients can make it run out of
+ * memory.
+ */
 export const MIN_NODE_BYTES: number = 256 * MIB
-/** With this much a node has enough memory for its console and its schema registry, too. */
+/** Enough memory for a node that also runs the console and the schema registry. */
 export const TYPICAL_NODE_BYTES: number = 512 * MIB
 
-/** How many of each part run in a process. */
+/** How many instances of each component run in a process. */
 export interface MemoryUsers {
   readonly brokers?: number
-  /** The brokers that have `remote.log.storage.url`. */
+  /** The number of brokers with `remote.log.storage.url` set. */
   readonly tieredBrokers?: number
   readonly logDirectories?: number
   readonly listeners?: number
@@ -26,11 +32,11 @@ export interface MemoryUsers {
 }
 
 interface Pool {
-  /** Each part of this kind has such a pool. */
+  /** The kind of component that owns the pool. Each instance has its own pool. */
   readonly of: keyof MemoryUsers
-  /** The size without a limit. */
+  /** The pool's size when memory is unlimited. */
   readonly bytes: number
-  /** The share of all such pools together when memory is short, relative to the other rows. */
+  /** The relative share of memory that all pools of this kind get together when memory is short. */
   readonly weight: number
 }
 
@@ -44,10 +50,12 @@ const UPLOAD_BYTES = 48 * MIB
 /** A parsed schema takes about this much for each character of its text. */
 const PARSED_CHARACTER_BYTES = 16
 const QUERY = { count: 4, bytes: 500e6, minBytes: 250e6 }
-/** The size of a query's process includes Node's program, which it shares with the console. */
+/**
+ * The size of the Node executable. It counts toward a query process's memory, although it is shared with the console.
+ */
 const SHARED_PROGRAM_BYTES = 40e6
 const RESULT = { count: 100, bytes: 5e6, minBytes: 2.5e6 }
-/** Searches, queries and pages. */
+/** The number and size of the read buffers for searches, queries and pages of records. */
 const READER = { count: 16, bytes: 32 * MIB, minBytes: 2 * MIB }
 const PAGE_BYTES = 8e6
 
@@ -56,7 +64,7 @@ const POOLS = {
   indexCache: pool('logDirectories', LIMIT_TABLE.indexCacheBytes.value, 2),
   journalBacklog: pool('logDirectories', LIMIT_TABLE.journalBacklogBytes.value, 4),
   compactionKeys: pool('logDirectories', 128 * MIB, 5),
-  /** Half of it is for requests that wait for others. */
+  /** Half of this pool is reserved for waiting requests. */
   requests: pool('listeners', 512 * MIB, 12),
   responses: pool('listeners', LIMIT_TABLE.responseBudgetBytes.value, 10),
   decisions: pool('listeners', 32 * MIB, 1),
@@ -82,42 +90,47 @@ export type MemoryPools = Readonly<Record<keyof typeof POOLS, number>>
 
 /** Limits that clients and users can observe, unlike those of `LIMITS`. An explicit setting takes precedence. */
 export interface Budgets {
-  /** The requests of a listener, and as much again for those that wait for others. */
+  /** The memory for a listener's requests. Waiting requests have a second budget of the same size. */
   readonly requestBytes: number
-  /** The keys of the log that a directory compacts. */
+  /** The memory for the keys of the log that a log directory is compacting. */
   readonly compactionKeyBytes: number
-  /** The decisions that an authorizer caches. */
+  /** The size of an authorizer's decision cache. */
   readonly decisionBytes: number
-  /** The subscriptions and assignments of all members of groups. */
+  /** The memory for the subscriptions and assignments of all group members. */
   readonly groupMemberBytes: number
-  /** The requests that are kept until it is known what they have changed. */
+  /** The memory for timed-out requests, which are kept until it is known what they changed. */
   readonly lateChangeBytes: number
-  /** The texts of all schemas of a registry. */
+  /** The maximum total length of a registry's schemas. */
   readonly schemaCharacters: number
-  /** The texts of the schemas whose parsed form a registry caches. */
+  /** The maximum total length of the schemas that a registry caches in parsed form. */
   readonly parsedSchemaCharacters: number
-  /** The queries of a console that have a process at the same time. */
+  /** How many query processes a console runs at the same time. */
   readonly parallelQueries: number
-  /** The process of one query. */
+  /** The memory limit of one query process. */
   readonly queryMemoryBytes: number
   readonly parallelSearches: number
-  /** The results of queries that a console keeps, and as many of searches. */
+  /** How many query results a console keeps. It keeps the same number of search results. */
   readonly keptResults: number
-  /** The rows of one query, or the records that one search has found. */
+  /** The maximum size of the result of one query or search. */
   readonly resultBytes: number
-  /** The records of one page. */
+  /** The maximum size of one page of records. */
   readonly pageBytes: number
-  /** The fetched records that one query, search or page holds. */
+  /** How many bytes of fetched records one query, search or page may buffer. */
   readonly readAheadBytes: number
 }
 
 const UNLIMITED = Object.fromEntries(Object.entries(POOLS).map(([name, { bytes }]) => [name, bytes])) as MemoryPools
 const current = computeBudgets(UNLIMITED)
 
-/** The current budgets. Read one where it is used, and do not copy it into a constant of a module. */
+/**
+ * The current budgets. They can change, so read them at the point of use instead of copying them into module constants.
+ */
 export const BUDGETS: Budgets = current
 
-/** Divides the memory of a process by the weights of its pools. No pool gets more than without a limit; what it leaves goes to the others. */
+/**
+ * Divides a process's memory among its pools by weight. Each pool is capped at its default size, and the surplus goes
+ * to the other pools.
+ */
 export function divideMemory(limitBytes: number, users: MemoryUsers): MemoryPools {
   const used = Object.entries(POOLS)
     .map(([name, { of, bytes, weight }]) => ({ name, bytes, weight, count: users[of] ?? 0 }))
@@ -135,7 +148,10 @@ export function divideMemory(limitBytes: number, users: MemoryUsers): MemoryPool
   return pools as MemoryPools
 }
 
-/** Sets `BUDGETS` and the sizes in `LIMITS` for the whole process, until the result is disposed. Call it before the parts are created. */
+/**
+ * Sets `BUDGETS` and the sizes in `LIMITS` for the whole process, until the result is disposed. Call it before creating
+ * any component.
+ */
 export function limitMemory(limitBytes: number, users: MemoryUsers): Disposable {
   const pools = divideMemory(limitBytes, users)
   const before = { ...current }
@@ -163,15 +179,17 @@ export function limitMemory(limitBytes: number, users: MemoryUsers): Disposable 
   }
 }
 
-/** What V8's heap may take in a process with this limit. */
+/** The V8 heap limits for a process with a memory limit. */
 export interface HeapBudget {
   /** Half of the memory, which is also what Node chooses for a process that has a container to itself. */
   readonly maxBytes: number
-  /** How much garbage may gather before a full collection, relative to what the last one left. */
+  /**
+   * How much the heap may grow before the next full garbage collection, as a percentage of its size after the last one.
+   */
   readonly growingPercent: number
 }
 
-/** The heap holds many of the pools, so it is not one of them. */
+/** Returns the heap limits for a memory limit. The heap is not a pool itself, because many pools live on it. */
 export function heapBudget(limitBytes: number): HeapBudget {
   return { maxBytes: Math.floor(limitBytes / 2), growingPercent: clamp(30, limitBytes / (10 * MIB), 200) }
 }
@@ -198,7 +216,7 @@ function computeBudgets(pools: MemoryPools): Budgets {
   }
 }
 
-/** A small pool has fewer parts, so that each is still of use. */
+/** Splits a pool into equal parts. A small pool gets fewer parts, so that each is still large enough to be useful. */
 function split(poolBytes: number, max: typeof QUERY, minCount: number): { count: number; bytes: number } {
   const count = clamp(minCount, poolBytes / max.minBytes, max.count)
   return { count, bytes: Math.min(max.bytes, Math.floor(poolBytes / count)) }

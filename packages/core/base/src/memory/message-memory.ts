@@ -5,13 +5,19 @@ const MIN_POOLED_BYTES = 64 * 1024 + 1
 const MAX_POOLED_BYTES = 2 * 1024 * 1024
 const MAX_FREE_BYTES = 12 * 1024 * 1024
 
-/** By the view and not by its memory, so that neither a part of a message nor an earlier owner can recycle it. */
+/**
+ * The recycling callback of each message. It is keyed by view, not by buffer, so that neither a slice of the message
+ * nor a previous owner can recycle the memory.
+ */
 const recyclers = new WeakMap<Uint8Array, () => void>()
-/** The most recently used last. */
+/** The free buffers, most recently used last. */
 const free: Uint8Array[] = []
 let freeBytes = 0
 
-/** Memory with arbitrary content for a message. It takes at most a quarter more than `bytes`. `allocate` provides new memory. */
+/**
+ * Returns uninitialized memory for a message, backed by at most 25% more than `bytes`. Calls `allocate` if no buffer
+ * can be reused.
+ */
 export function allocateMessage(bytes: number, allocate: (bytes: number) => Uint8Array): Uint8Array {
   if (bytes < MIN_POOLED_BYTES || bytes > MAX_POOLED_BYTES) return allocate(bytes)
   const step = 2 ** (29 - Math.clz32(bytes))
@@ -22,7 +28,7 @@ export function allocateMessage(bytes: number, allocate: (bytes: number) => Uint
   return message
 }
 
-/** Makes a message recyclable. `run` may overwrite it. */
+/** Registers `run` to be called when the message is recycled. `run` may overwrite the message. */
 export function onRecycle(message: Uint8Array, run: () => void): void {
   recyclers.set(message, run)
 }
@@ -32,7 +38,7 @@ export function isRecyclable(message: Uint8Array): boolean {
   return recyclers.has(message)
 }
 
-/** The owner declares that nothing will read or write the message, or any view of it, again. */
+/** Releases a message's memory for reuse. Nothing may read or write the message, or any view of it, afterwards. */
 export function recycle(message: Uint8Array): void {
   const run = recyclers.get(message)
   recyclers.delete(message)

@@ -1,23 +1,26 @@
-/** What a part of a node keeps in memory at one moment, and how much it may keep. */
+/** The memory that a component currently retains, and its limit. */
 export interface Retained {
   /** Each view keeps its whole buffer in memory. */
   readonly views: readonly Uint8Array[]
   readonly limitBytes: number
-  /** How many buffers it may keep beyond the limit, because one item can be larger than that. */
+  /** How many buffers the component may keep beyond its limit, because a single item can exceed the limit. */
   readonly spareBuffers: number
 }
 
-/** Is notified of each new component, and can query it at any time between two events. */
+/** A callback for each new component. It may call `retained` at any time between two events. */
 export type RetainedWatcher = (part: string, retained: () => Retained) => void
 
 let watcher: RetainedWatcher | null = null
 
-/** A part that keeps bytes calls this once, when it is created. It does nothing unless the simulator or a test watches. */
+/**
+ * Registers a component that retains memory. Call it once, on creation. It has no effect unless the simulator or a test
+ * is watching.
+ */
 export function trackRetained(part: string, retained: () => Retained): void {
   watcher?.(part, retained)
 }
 
-/** Watches all parts that the process creates until the result is disposed. Only for the simulator and tests. */
+/** Watches all components that the process creates until the result is disposed. Only for the simulator and tests. */
 export function watchRetained(next: RetainedWatcher): Disposable {
   const before = watcher
   watcher = next

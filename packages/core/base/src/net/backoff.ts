@@ -7,7 +7,7 @@ export interface BackoffOptions {
   readonly jitter?: number
 }
 
-/** The backoff after a failure that followed `failures` others. `random` returns numbers from 0 to 1. */
+/** Returns the backoff, given the number of earlier `failures`. `random` must return numbers from 0 to 1. */
 export function jitteredBackoff(
   { first, max, jitter = 0.4 }: BackoffOptions,
   failures: number,
@@ -16,7 +16,7 @@ export function jitteredBackoff(
   return exponentialBackoff({ first, max }, failures) * (1 - jitter / 2 + jitter * random())
 }
 
-/** The same without jitter. */
+/** Like {@link jitteredBackoff}, but without jitter. */
 export function exponentialBackoff({ first, max }: Omit<BackoffOptions, 'jitter'>, failures: number): number {
   // 0 times infinity would be NaN.
   return first === 0 ? 0 : Math.min(first * 2 ** failures, max)

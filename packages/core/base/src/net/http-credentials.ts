@@ -25,8 +25,8 @@ export function readHttpCredentials(
 }
 
 /**
- * The `user:password` in a URL, or null if it has none. Special characters may be written as `%XX`. A `%` that begins no such escape stands for itself, because people
- * forget to write it as `%25`.
+ * Returns the `user:password` in a URL, or null if it has none. Decodes `%XX` escapes. Any other `%` is taken
+ * literally, because users often forget to write it as `%25`.
  */
 export function credentialsInUrl({
   username,

@@ -1,12 +1,15 @@
-/** ACLs and quotas compare the same addresses repeatedly, and parsing one takes some microseconds. */
+/**
+ * A cache of canonical addresses. ACLs and quotas compare the same addresses repeatedly, and each parse takes
+ * microseconds.
+ */
 const KNOWN = new Map<string, string>()
 const MAX_KNOWN = 10_000
 /** The maximum length of an address, including a zone. */
 const MAX_LENGTH = 100
 
 /**
- * The canonical form of an IP address, as sockets report it: `::1` for `0:0:0:0:0:0:0:1`, which is how Java writes it, and `10.0.0.7` for
- * `::ffff:10.0.0.7`. Other text is returned as it is.
+ * Returns an IP address in the canonical form that sockets report. For example, Java's `0:0:0:0:0:0:0:1` becomes `::1`,
+ * and `::ffff:10.0.0.7` becomes `10.0.0.7`. Other text is returned unchanged.
  */
 export function canonicalAddress(text: string): string {
   if (!text.includes(':') || text.length > MAX_LENGTH) return text
@@ -25,14 +28,14 @@ function canonicalize(text: string): string {
   if (sixth === 0xffff && groups.slice(0, 5).every((one) => one === 0))
     return [high >> 8, high & 255, low >> 8, low & 255].join('.')
   const written = groups.map((one) => one.toString(16)).join(':')
-  // The longest run of zeros is left out, the first one of those.
+  // Replace the longest run of zeros with `::`. On a tie, the first run wins.
   const runs = [...written.matchAll(/\b0(:0)+\b/g)].sort((a, b) => b[0].length - a[0].length)
   const [run] = runs
   if (run === undefined) return written
   return `${written.slice(0, run.index).replace(/:$/, '')}::${written.slice(run.index + run[0].length).replace(/^:/, '')}`
 }
 
-/** The plain address of the other side of a connection, whose `remote` is `address:port` or `[address]:port`. */
+/** Extracts the peer's IP address from `address:port` or `[address]:port`. */
 export function remoteAddress(remote: string): string {
   const colon = remote.lastIndexOf(':')
   return canonicalAddress(colon < 0 ? remote : remote.slice(0, colon))

@@ -2,13 +2,16 @@ import { decodeText } from '../text/encodings.ts'
 
 const BEGIN = /-----BEGIN [A-Z0-9 ]+-----/g
 const PART = /-----BEGIN (?:X509 )?([A-Z0-9 ]+)-----(.*?)-----END (?:X509 )?\1-----/gs
-/** The lines before the key in OpenSSL's own format of encrypted ones. */
+/** Matches the header lines of an encrypted key in OpenSSL's traditional format. */
 const ENCRYPTION = /^\s*(Proc-Type: ?\S+)\s+(DEK-Info: ?\S+)/
 const LINE = /.{1,64}/g
 
 /**
- * The keys and certificates in PEM text, in the form that OpenSSL reads: it ignores parts that are indented, on one line or after a byte-order mark, all of
- * which Java accepts. `\n` can stand for the end of a line, as in environment variables. Text without a part, or with an incomplete one, is returned as it is.
+ * Normalizes PEM text for OpenSSL. Unlike Java, OpenSSL ignores blocks that are indented, are on one line or follow a
+ * byte order mark.
+ *
+ * A literal `\n` counts as a line break, as in environment variables. Text with no block, or with an incomplete one, is
+ * returned unchanged.
  */
 export function pemText(source: string | Uint8Array): string {
   const text = typeof source === 'string' ? source : decodeText(source)

@@ -7,13 +7,13 @@ export interface NamedValue {
 /** A keystore or truststore, as a file or inline. */
 export interface TlsStore {
   readonly type: 'PEM' | 'PKCS12' | 'JKS'
-  /** The file. Null if the settings have the text itself, which is always PEM. */
+  /** The path of the file, or null if the settings contain the store inline, as PEM. */
   readonly location: NamedValue | null
   readonly certificates: NamedValue | null
   readonly key: NamedValue | null
-  /** Of a PKCS12 file. */
+  /** The password of a PKCS12 file. */
   readonly password: NamedValue | null
-  /** Of the private key. In a PKCS12 file it is the same as the file's. */
+  /** The password of the private key. In a PKCS12 file, it equals the file's password. */
   readonly keyPassword: NamedValue | null
 }
 
@@ -21,7 +21,7 @@ export type TlsVersion = 'TLSv1.2' | 'TLSv1.3'
 
 /** The TLS options of a listener, including client authentication. */
 export interface TlsSettings {
-  /** For messages. */
+  /** The listener's name, for use in messages. */
   readonly listener: string
   readonly keystore: TlsStore
   /** The trusted CAs. Null if peer certificates are not verified. */
@@ -29,7 +29,7 @@ export interface TlsSettings {
   /** `requested`: a client without a certificate is accepted, one with an invalid certificate is not. */
   readonly clientAuth: 'none' | 'requested' | 'required'
   readonly versions: readonly TlsVersion[]
-  /** The names of IANA, as in Kafka; null for the defaults. */
+  /** The IANA names of the cipher suites, as in Kafka, or null for the defaults. */
   readonly cipherSuites: NamedValue | null
 }
 

@@ -4,8 +4,8 @@ const HAS_CONTROL = new RegExp(`[${CONTROL}]`, 'u')
 const ESCAPED = new RegExp(String.raw`[\\'${CONTROL}]`, 'gu')
 
 /**
- * A name or a path as an argument in a command that people copy into a shell. It is quoted if the shell would see more in it than text. Control
- * characters are written as the escapes of bash and zsh.
+ * Formats a name or path as a shell argument, for commands that users copy. Quotes it if it contains special
+ * characters, and writes control characters as bash and zsh escapes.
  */
 export function commandText(text: string): string {
   if (/^[\w@%+=:,./-]+$/.test(text)) return text
@@ -16,6 +16,6 @@ export function commandText(text: string): string {
 function escapeCharacter(sign: string): string {
   if (sign === '\\' || sign === "'") return `\\${sign}`
   const code = sign.charCodeAt(0)
-  // Old versions of bash know only the first form.
+  // Prefer `\x`, because old versions of bash do not support `\u`.
   return code < 0x80 ? `\\x${code.toString(16).padStart(2, '0')}` : `\\u${code.toString(16).padStart(4, '0')}`
 }

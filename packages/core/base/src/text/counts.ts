@@ -3,12 +3,12 @@ export function countText(count: number): string {
   return count.toLocaleString('en-US')
 }
 
-/** `1 group`, `217 groups`. */
+/** Formats a count with its noun: `1 group`, `217 groups`. */
 export function pluralize(count: number, one: string, many = `${one}s`): string {
   return `${countText(count)} ${count === 1 ? one : many}`
 }
 
-/** `1`, `1 and 2`, `1, 2 and 3`. */
+/** Joins items as an English list: `1`, `1 and 2`, `1, 2 and 3`. */
 export function listText(items: readonly (string | number)[]): string {
   return items.length < 2 ? items.join('') : `${items.slice(0, -1).join(', ')} and ${items.at(-1)}`
 }

@@ -1,15 +1,24 @@
-/** PostgreSQL has the most digits after the point. */
+/** The maximum number of digits after the decimal point. This is PostgreSQL's limit, the highest of the databases. */
 export const MAX_SCALE = 16_383
-/** How many zeros a decimal may have that its bytes do not. A record can have very many decimals. */
+/**
+ * The maximum number of padding zeros that the scale may add to a decimal's text. Kept low, because a record can
+ * contain many decimals.
+ */
 const MAX_ZEROS = 2_000
 
-/** Returns why decimals cannot have this scale; null if they can. Their text has all its zeros, so that a few bytes with a scale of millions would become megabytes. */
+/**
+ * Returns why a decimal scale is invalid, or null if it is valid. Decimals are written out in full, so a scale of
+ * millions would turn a few bytes into megabytes of zeros.
+ */
 export function scaleProblem(scale: number): string | null {
   if (Math.abs(scale) <= MAX_SCALE) return null
   return `a decimal has the scale ${scale}; it can be ${MAX_SCALE} at most, as in PostgreSQL`
 }
 
-/** The text of `unscaled` × 10^-`scale`, such as `12.50`. If it would have too many zeros, throws the error that `refused` returns for the reason. */
+/**
+ * Formats `unscaled` × 10^-`scale`, for example as `12.50`. Throws `refused(problem)` if the text would have too many
+ * zeros.
+ */
 export function formatDecimal(unscaled: bigint, scale: number, refused: (problem: string) => Error): string {
   const problem = scaleProblem(scale)
   if (problem !== null) throw refused(problem)

@@ -35,7 +35,10 @@ export function stopwatchText(ms: number): string {
 
 const LITERAL_UNITS: Readonly<Record<string, number>> = { ms: 1, s: SECOND, m: MINUTE, h: HOUR, d: DAY }
 
-/** The shortest exact form in which programs write a duration: 90000 is `90s`. Stored topologies contain it, so it must not change. */
+/**
+ * Formats a duration as the shortest exact literal: 90000 becomes `90s`. Stored topologies contain the result, so the
+ * format must not change.
+ */
 export function durationLiteral(ms: number): string {
   if (ms === 0) return '0s'
   const [unit, size] = Object.entries(LITERAL_UNITS).findLast(([, size]) => ms % size === 0) ?? ['ms', 1]
@@ -75,7 +78,10 @@ export function mayMeanMonths(text: string): boolean {
   return /^\s*\d[^hH]*?(?<![a-zA-Z])M(?![a-zA-Z])/.test(text)
 }
 
-/** Parses a duration as people write it, `3d`, `90 minutes` or `1h 30m`, or as `isoDuration`, into milliseconds. Returns NaN for other or ambiguous text. */
+/**
+ * Parses a duration such as `3d`, `90 minutes`, `1h 30m` or an ISO 8601 duration into milliseconds. Returns NaN for
+ * invalid or ambiguous text.
+ */
 export function parseDuration(text: string): number {
   if (mayMeanMonths(text)) return Number.NaN
   const written = text.trim().toLowerCase()

@@ -1,6 +1,6 @@
 import { detachedText } from '../memory/detached.ts'
 
-// This package is compiled without the types of Node and browsers, so the class that all of them have is declared here, as far as it is used.
+// This package is compiled without Node or DOM types, so declare the part of `TextDecoder` that it uses.
 declare const TextDecoder: new (label: string, options?: { fatal: true }) => { decode(bytes: Uint8Array): string }
 
 const UTF_16 = [
@@ -8,18 +8,24 @@ const UTF_16 = [
   ['utf-16be', 0xfe, 0xff],
 ] as const
 
-/** The encoding that the byte order mark of UTF-16 at the start names; null if there is none. */
+/** Returns the encoding indicated by a leading UTF-16 byte order mark, or null if there is none. */
 export function detectUtf16Bom(start: Uint8Array): 'utf-16le' | 'utf-16be' | null {
   return UTF_16.find(([, first, second]) => start[0] === first && start[1] === second)?.[0] ?? null
 }
 
-/** The same for a file that can only be text. Without the byte order mark, the zero bytes of its first two characters indicate the encoding. */
+/**
+ * Detects UTF-16 in a file that is known to be text. Without a byte order mark, it checks the first two characters for
+ * zero bytes.
+ */
 export function utf16OfText(start: Uint8Array): 'utf-16le' | 'utf-16be' | null {
   const zeros = [...start.subarray(0, 4)].map((byte) => (byte === 0 ? 0 : 1)).join('')
   return detectUtf16Bom(start) ?? (zeros === '1010' ? 'utf-16le' : zeros === '0101' ? 'utf-16be' : null)
 }
 
-/** The encoding of a text file. Bytes that are neither UTF-16 nor UTF-8 are Windows-1252, which has Latin-1 in it, the encoding of Java's properties files. */
+/**
+ * Detects the encoding of a text file. Anything but UTF-16 or UTF-8 is taken as Windows-1252, a superset of the Latin-1
+ * that Java's properties files use.
+ */
 export function detectEncoding(bytes: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' | 'windows-1252' {
   const utf16 = utf16OfText(bytes)
   if (utf16 !== null) return utf16
@@ -31,17 +37,20 @@ export function detectEncoding(bytes: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-1
   }
 }
 
-/** Decodes a text file as people save it, without its byte order mark. */
+/** Decodes a text file in any common encoding, and strips its byte order mark. */
 export function decodeText(bytes: Uint8Array, encoding = detectEncoding(bytes)): string {
   return new TextDecoder(encoding).decode(bytes)
 }
 
-/** Splits text at LF, CR LF and CR. Any line may begin with a byte order mark, because files get concatenated; it is left out. */
+/**
+ * Splits text at LF, CR LF and CR. Strips byte order marks from the start of every line, because files get
+ * concatenated.
+ */
 export function textLines(text: string): string[] {
   return text.split(/\r\n|\n|\r/).map((line) => line.replace(/^\uFEFF+/, ''))
 }
 
-/** Truncates an untrusted string for retention, without splitting a character. */
+/** Truncates an untrusted string that will be kept in memory, without splitting a character. */
 export function truncateText(text: string, length: number): string {
   if (text.length <= length) return text
   const units = text.slice(0, length)

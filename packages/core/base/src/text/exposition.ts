@@ -23,8 +23,8 @@ export const EXPOSITION_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
 export type MetricSample = readonly [labels: Readonly<Record<string, string | number>>, value: number | null]
 
 /**
- * Writes samples in Prometheus's text format, grouped by metric as the format requires. Nothing is
- * kept between two scrapes; a library would keep every sample of every group.
+ * Writes samples in Prometheus's text format, grouped by metric as the format requires. Unlike a metrics library, it
+ * keeps no samples in memory between scrapes.
  */
 export class Exposition {
   private readonly families = new Map<MetricFamily, string[]>()
@@ -56,7 +56,10 @@ export class Exposition {
     this.add(family, values, durations.count, '_count')
   }
 
-  /** Adds all samples of a metric. They have the same labels. It is a counter if its name ends in `_total`. */
+  /**
+   * Adds all samples of a metric, which must have the same label names. The metric is a counter if its name ends in
+   * `_total`.
+   */
   addAll(name: string, help: string, samples: readonly MetricSample[]): void {
     const labels = Object.keys(samples[0]?.[0] ?? {})
     const family: MetricFamily = { name, type: name.endsWith('_total') ? 'counter' : 'gauge', help, labels }

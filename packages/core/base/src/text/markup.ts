@@ -7,7 +7,7 @@ export class Markup {
   }
 }
 
-/** What can be put into a page. Null and `false` leave nothing, so that a part can depend on a condition. */
+/** A value that can be interpolated into HTML. Null and `false` render as nothing, which allows conditional parts. */
 export type MarkupPart = Markup | string | number | null | false | readonly MarkupPart[]
 
 /** Builds markup. Everything that is put into it is escaped, unless it is markup itself. */
@@ -35,7 +35,7 @@ function escapeHtml(text: string): string {
   return text.replace(/[&<>"']/g, (character) => ENTITIES[character] as string)
 }
 
-/** JSON for a script element. No text in it can end the element. */
+/** Serializes data as JSON for a script element, escaped so that it cannot close the element. */
 export function scriptData(data: unknown): Markup {
   return new Markup(JSON.stringify(data).replaceAll('<', String.raw`\u003c`))
 }

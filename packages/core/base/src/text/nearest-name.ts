@@ -14,8 +14,8 @@ export function nearestName(name: string, known: Iterable<string>, maxDistance =
 }
 
 /**
- * The known names sorted by similarity to a misspelled one. It takes some microseconds, because a request can have
- * thousands of wrong names.
+ * Sorts the known names by similarity to a misspelled name. It must take only microseconds, because a request can
+ * contain thousands of wrong names.
  */
 export function bySimilarity(name: string, known: Iterable<string>): readonly string[] {
   const typed = new Set(bigrams(name.slice(0, 100)))
@@ -24,7 +24,7 @@ export function bySimilarity(name: string, known: Iterable<string>): readonly st
     .map(({ one }) => one)
 }
 
-/** The share of common pairs of letters. */
+/** Returns the fraction of letter pairs (bigrams) that two names have in common. */
 function similarity(typed: ReadonlySet<string>, known: string): number {
   let pairs = BIGRAM_CACHE.get(known)
   if (pairs === undefined) {
@@ -36,7 +36,10 @@ function similarity(typed: ReadonlySet<string>, known: string): number {
   return common / (typed.size + pairs.length)
 }
 
-/** Capacity for the names of all settings, which are compared again and again. A database can have more tables than that. */
+/**
+ * The capacity of the bigram cache. It fits all setting names, which are compared repeatedly, but not necessarily all
+ * table names of a database.
+ */
 const MAX_KNOWN = 2000
 const BIGRAM_CACHE = new Map<string, readonly string[]>()
 

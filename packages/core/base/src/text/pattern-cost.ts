@@ -1,8 +1,8 @@
-/** What `*`, `+` and `?` cost: more states that are followed at the same time. */
+/** The cost of `*`, `+` and `?`, which make the matcher track more states at once. */
 const REPETITION = 4
-/** `\pL` and its like have hundreds of ranges. */
+/** The cost of a Unicode class such as `\pL`, which has hundreds of ranges. */
 const UNICODE_CLASS = 50
-/** `[:alnum:]` and its like have a few. */
+/** The cost of an ASCII class such as `[:alnum:]`, which has a few ranges. */
 const ASCII_CLASS = 3
 
 /** One level of parentheses. */
@@ -13,8 +13,8 @@ interface Group {
 }
 
 /**
- * About how many steps a regular expression takes for each character, and what it costs to compile it: its length, with
- * repetitions such as `{100}` written out. It is found without compiling, which takes ten seconds for some patterns of
+ * Estimates the cost of a regular expression, both to compile and to match per input character. The estimate is its
+ * length with repetitions such as `{100}` expanded. The pattern is not compiled, because that can take ten seconds for
  * 4,000 characters.
  */
 export function patternCost(text: string): number {
@@ -54,7 +54,10 @@ function costOfPart(part: string): number {
   return 1 + UNICODE_CLASS * count(/\\p/gi) + ASCII_CLASS * count(/\[:/g)
 }
 
-/** The end of quoted text, of an escaped character or class, of a class in brackets, of a repetition with numbers, or of any other character. */
+/**
+ * Returns the end of the token at `at`: quoted text, an escape, a bracketed class, a counted repetition or a single
+ * character.
+ */
 function endOfPart(text: string, at: number): number {
   const after = (end: string): number => {
     const found = text.indexOf(end, at + 2)
@@ -68,7 +71,7 @@ function endOfPart(text: string, at: number): number {
   return /^\\p/i.test(text.slice(at, at + 2)) ? at + 3 : at + 2
 }
 
-/** A bracket that comes first in a class belongs to it. */
+/** Returns the end of a character class. A `]` at the start of the class is a literal. */
 function endOfClass(text: string, start: number): number {
   let at = start + 1
   if (text[at] === '^') at++

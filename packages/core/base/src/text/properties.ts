@@ -1,10 +1,10 @@
 import { decodeText, textLines } from './encodings.ts'
 
-/** One setting of a properties file, with its first line. */
+/** One setting of a properties file, with the number of the line on which it starts. */
 export interface Property {
   readonly key: string
   readonly value: string
-  /** Counted from 1. */
+  /** The line number, starting at 1. */
   readonly line: number
   /** Where the setting is, as shown to users: `server.properties:3`, a variable or a flag. */
   readonly origin?: string
@@ -23,15 +23,16 @@ export function parseProperties(source: string | Uint8Array): readonly Property[
 }
 
 /**
- * The value of a setting in an environment variable. The images of Kafka write it into a properties file, where a backslash at the end of a line continues
- * it, and `\"` is a quotation mark. Other backslashes stay, because they can be part of a password.
+ * Unescapes a setting's value from an environment variable. Kafka's Docker images copy such values into a properties
+ * file, so a trailing backslash continues the line and `\"` is a quotation mark. Other backslashes are kept, because
+ * they may be part of a password.
  */
 export function variableValue(text: string): string {
   const value = text.replaceAll(/(?<!\\)((?:\\\\)*)\\\r?\n[ \t\f]*/g, '$1').trim()
   return /LoginModule\s.*=\s*\\["']/s.test(value) ? unescape(value) : value
 }
 
-/** A value as it is written in a properties file, where a backslash begins an escape. Every path on Windows has one. */
+/** Escapes a value for a properties file, where backslashes (as in Windows paths) must be doubled. */
 export function propertyText(value: string): string {
   return value.replaceAll('\\', '\\\\').replaceAll('\n', '\\n').replaceAll('\r', '\\r')
 }

@@ -2,7 +2,7 @@ import { parseDuration, durationText, mayMeanMonths } from './durations.ts'
 import { sizeAmbiguity, sizeIn, sizeText, speedText } from './sizes.ts'
 
 const TIMES: Readonly<Record<string, number>> = { ms: 1, seconds: 1_000, minutes: 60_000, hours: 3_600_000 }
-/** The end of a key that has the unit of its value. */
+/** Matches the suffix of a setting name that gives its time unit. */
 const TIME = /\.(ms|seconds|minutes|hours)$/
 const BYTES = /\.bytes(\.|$)|\.buffer\.size$/
 const BYTE_RATE = /(_byte_rate|\.throttled\.rate|\.bytes\.per\.second)$/
@@ -16,8 +16,9 @@ export interface InvalidQuantity {
 }
 
 /**
- * The value of a setting or quota as Kafka writes it: 259200000 for `retention.ms` and `3d`. Kafka has the unit in the name of the setting, and people have it
- * in the value. Other values are returned as they are. Ambiguous units are invalid, and so are fractions such as half an hour for `log.retention.hours`.
+ * Converts a setting or quota value with a unit to the plain number that Kafka expects: `3d` for `retention.ms` becomes
+ * 259200000. Other values are returned unchanged. Ambiguous units are invalid, as are fractional results such as half
+ * an hour for `log.retention.hours`.
  */
 export function settingValue(key: string, text: string): string | InvalidQuantity {
   if (!/[a-z]/i.test(text)) return text

@@ -30,7 +30,7 @@ const SIZES: Readonly<Record<string, number>> = {
   tib: 2 ** 40,
 }
 
-/** Why the unit of a size such as `1G`, or of a rate such as `100Mb`, could mean two things; null if it cannot. */
+/** Explains why the unit of a size (`1G`) or rate (`100Mb`) is ambiguous, or returns null if it is not. */
 export function sizeAmbiguity(
   text: string,
   { isRate = false } = {},
@@ -46,7 +46,7 @@ export function sizeAmbiguity(
 
 /** Reads a size such as `50MB`, `50 MiB` or `50000000`. Returns NaN for other or ambiguous text. */
 export function sizeIn(text: string, { isRate = false } = {}): number {
-  // In many countries, 500.000 is half a million.
+  // Reject numbers like 500.000, which means half a million in many countries.
   if (sizeAmbiguity(text, { isRate }) !== null || /^\d{1,3}\.\d{3}\s*b?$/i.test(text.trim())) return Number.NaN
   const [, number = '', unit = ''] = /^(\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(text.trim()) ?? []
   return number === '' ? Number.NaN : Math.floor(Number(number) * (SIZES[unit.toLowerCase()] ?? Number.NaN))

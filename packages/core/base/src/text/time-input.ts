@@ -1,8 +1,8 @@
-// The parser for the times that people give to commands and to the console.
+// Parses the times that users enter in commands and in the console.
 import { parseDuration } from './durations.ts'
 import { dateText, isTime } from './times.ts'
 
-/** Real input is never longer, and matching a long string is slow. */
+/** The input length limit. Valid times are never longer, and matching a long string is slow. */
 const MAX_CHARACTERS = 100
 const MONTHS = ['jan', 'feb', 'mar', 'apr', 'may', 'jun', 'jul', 'aug', 'sep', 'oct', 'nov', 'dec']
 
@@ -68,13 +68,15 @@ function fromParts(parts: Readonly<Record<string, string | undefined>>, defaultZ
   } = parts
   const two = (part: string | number = 0): string => String(part).padStart(2, '0')
   const date = `${year}-${two(MONTHS.indexOf(month) + 1 || month)}-${two(day)}`
-  // `Date.parse` takes 30 February for 2 March.
+  // Reject days that do not exist, since `Date.parse` rolls 30 February over into March.
   if (new Date(`${date}T00:00Z`).getUTCDate() !== Number(day)) return Number.NaN
   const offset = zone === undefined && defaultZone === 'local' ? '' : `${offsetHours}:${two(offsetMinutes)}`
   return Date.parse(`${date}T${two(hour)}:${two(minute)}:${two(second)}.${fraction}${offset}`)
 }
 
-/** Like `parseDateTime`, but also reads a time of today such as `14:00`, and a distance such as `2 h ago` or `2h`. */
+/**
+ * Like `parseDateTime`, but also accepts a time of day (`14:00`, meaning today) and a relative time (`2 h ago`, `2h`).
+ */
 export function parseTimeInput(text: string, nowMs: number): number {
   if (text.length > MAX_CHARACTERS) return Number.NaN
   const distance = parseDuration(text.replace(/\s+ago\s*$/i, ''))

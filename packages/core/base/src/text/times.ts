@@ -1,16 +1,19 @@
 const DAY = 86_400_000
 
-/** The time of a day in UTC: `14:32:10`. */
+/** Formats the time of day in UTC: `14:32:10`. */
 export function timeText(ms: number): string {
   return isTime(ms) ? new Date(ms).toISOString().slice(11, 19) : 'unknown'
 }
 
-/** A moment in UTC to the millisecond, as records have it: `14:32:10.118`. */
+/** Formats the time of day in UTC with milliseconds, for record timestamps: `14:32:10.118`. */
 export function preciseTimeText(ms: number): string {
   return isTime(ms) ? new Date(ms).toISOString().slice(11, 23) : 'unknown'
 }
 
-/** A moment in UTC as short as `nowMs` allows: the time today, the weekday within six days, and else the date. */
+/**
+ * Formats a timestamp briefly, in UTC. Shows the time if it is today, the weekday if it is within six days, and
+ * otherwise the date.
+ */
 export function momentText(ms: number, nowMs: number): string {
   if (!isTime(ms)) return 'unknown'
   const date = new Date(ms)
@@ -41,7 +44,7 @@ export function formatTimeInput(ms: number): string {
   return text.endsWith(':00') ? text.slice(0, -3) : text
 }
 
-/** A moment in the zone of this machine, with the zone: 2026-01-31T12:00:00+01:00. */
+/** Formats a timestamp in the local time zone, with its offset: 2026-01-31T12:00:00+01:00. */
 export function localText(time: number): string {
   const minutes = -new Date(time).getTimezoneOffset()
   const two = (value: number): string => String(Math.trunc(Math.abs(value))).padStart(2, '0')
@@ -49,7 +52,7 @@ export function localText(time: number): string {
   return `${new Date(time + minutes * 60_000).toISOString().replace(/(\.000)?Z$/, '')}${zone}`
 }
 
-/** A timestamp in ISO 8601; null if it is outside the range of dates, which a record timestamp can be. */
+/** Formats a timestamp as ISO 8601. Returns null if it is out of range, as a record timestamp may be. */
 export function isoTime(ms: number): string | null {
   return ms >= 0 && isTime(ms) ? new Date(ms).toISOString() : null
 }

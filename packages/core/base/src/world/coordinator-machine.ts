@@ -1,6 +1,6 @@
 /**
- * Sends a response. A caller passes it to the state machine with the request and gets it back with the response; the state machine never
- * calls it.
+ * A callback that sends a response. The state machine never calls it: it receives the callback with the request, and
+ * returns it with the response.
  */
 export type Reply<R> = (response: R) => void
 
@@ -11,15 +11,17 @@ export interface CoordinatorRecord {
   readonly headers?: readonly CoordinatorHeader[]
 }
 
-/** Data that the format of the value has no field for. */
+/** A record header, for data that has no field in the record's value format. */
 export interface CoordinatorHeader {
   readonly key: string
   readonly value: Uint8Array | null
 }
 
 /**
- * A response to send once all earlier records of `id` are committed. `reply` can also be a function of the coordinator itself, which then acts on
- * committed records, for example to send transaction markers. It is not called if the commit takes too long, so `tick` must retry it.
+ * A response to send once all earlier records of `id` are committed.
+ *
+ * A coordinator can also pass its own function as `reply` to act after the commit, for example to send transaction
+ * markers. That function is not called if the commit times out, so `tick` must retry the action.
  */
 export interface CoordinatorResponse<R = never> {
   /** The group id or transactional id that the request was about. */
@@ -47,11 +49,15 @@ export interface Decision {
 }
 
 /**
- * The state of a coordinator (of groups, transactions, …) for one partition of its internal topic. It has no clock and no I/O: the runtime in
- * the broker loads it from the log, passes requests and the time to it, appends its records and sends its responses.
+ * The state of a coordinator (of groups, transactions, …) for one partition of its internal topic. It has no clock and
+ * does no I/O. The broker loads it from the log, passes it requests and the time, appends its records and sends its
+ * responses.
  *
- * `nowMs` is monotonic and is for timeouts. It can differ from the date for long when the clock of the machine was wrong at the start. Times that are
- * written to the log, or compared with such times, are `wallMs`, the wall clock, which can jump; `nowMs` if it is missing.
+ * `nowMs` is a monotonic time for timeouts. It can stay far from the real date if the machine's clock was wrong at
+ * startup.
+ *
+ * `wallMs` is the wall clock, which can jump, and defaults to `nowMs`. Use it for timestamps in the log and for
+ * comparisons with them.
  */
 export interface CoordinatorMachine<Request> {
   /**
@@ -60,15 +66,18 @@ export interface CoordinatorMachine<Request> {
    */
   // oxlint-disable-next-line max-params -- the parts of a record, and its producer.
   replay(key: Uint8Array, value: Uint8Array | null, producerId?: number, headers?: readonly CoordinatorHeader[]): void
-  /** A marker in the log has ended the transaction of a producer. Only state machines with transactional records need this. */
+  /**
+   * Called when a marker in the log ends a producer's transaction. Only state machines with transactional records need
+   * it.
+   */
   transactionEnded?(producerId: number, commit: boolean): void
   /** Ends the replay of the log. All timeouts start at `nowMs`. */
   loaded(nowMs: number, wallMs?: number): Decision
-  /** The response may come with this call or with any later one. */
+  /** Handles a request. Its response may be returned by this call or by any later one. */
   handle(request: Request, nowMs: number, wallMs?: number): Decision
   /** Whether the request can be handled while the log accepts no records. */
   isReadOnly(request: Request): boolean
-  /** Does what is due. What has a timestamp expires by `earliestMs`, the earliest that the true time can be. */
+  /** Runs the work that is due. Timestamped state is expired against `earliestMs`, a lower bound on the true time. */
   tick(nowMs: number, wallMs?: number, earliestMs?: number): Decision
   /** When `tick` must be called next; Infinity when nothing is planned. */
   readonly nextDueMs: number
@@ -90,8 +99,8 @@ export class DecisionBuilder<R> implements Decision {
   }
 
   /**
-   * Adds a record to the batch and applies it at once. If durable state changes only here and in the replay of the log, the log always leads
-   * to the same state.
+   * Adds a record to the batch and applies it immediately. Change durable state only this way, so that replaying the
+   * log reproduces it.
    */
   record(record: R): void {
     this.records.push(this.encode(record))

@@ -1,6 +1,6 @@
 import type { Random } from './world.ts'
 
-/** Random choices for plans. */
+/** Makes random choices for generated test plans. */
 export class Draw {
   private readonly random: Random
 
@@ -27,7 +27,7 @@ export class Draw {
     return from.filter(() => this.chance(percent))
   }
 
-  /** One of the names, by weight. */
+  /** Picks a name at random, in proportion to its weight. */
   weighted<T extends string>(weights: Readonly<Partial<Record<T, number>>>): T {
     const entries = Object.entries(weights) as [T, number][]
     let at = this.random.below(entries.reduce((sum, [, weight]) => sum + weight, 0))

@@ -10,15 +10,18 @@ import type {
 } from './object-store.ts'
 import type { Timer, Timers } from './world.ts'
 
-/** Wraps a source, so that the deadline of its call is suspended while the source is asked. */
+/** Wraps an upload's source, so that the deadline is suspended while the store waits for data from it. */
 type Untimed = (source: ObjectSource) => ObjectSource
 
-/** After the last piece, a store still sends what it has buffered and joins the parts. It gets one more timeout for each `bytes` of the object. */
+/**
+ * The extra time for finishing an upload: one more timeout per `bytes` of the object. After the last piece, the store
+ * still has to send its buffer and join the parts.
+ */
 const COMPLETION = { bytes: 8 * 2 ** 20, maxTimeouts: 10 }
 
 /**
- * Cancels every call that takes longer than `timeoutUs`, and fails it with EAGAIN. The deadline of an `upload` restarts with each piece,
- * and does not run while the source is asked. The error names the `setting` of the timeout.
+ * Wraps a store so that calls are cancelled and fail with EAGAIN after `timeoutUs`. The error names the timeout's
+ * `setting`. An upload's deadline restarts with each piece, and is suspended while it waits for its source.
  */
 export function withDeadlines(store: ObjectStore, timers: Timers, timeoutUs: number, setting?: string): ObjectStore {
   const advice = setting === undefined ? '' : `; if it is only slow, raise ${setting}`

@@ -1,6 +1,9 @@
 import type { IoError } from '../errors/errors.ts'
 
-/** Runs once and never inside the call, or not at all if the call hangs or is cancelled. `value` is valid only if `error` is null. */
+/**
+ * The callback of an object store call. It runs once, asynchronously, unless the call hangs or is cancelled. `value` is
+ * valid only if `error` is null.
+ */
 export type ObjectDone<T> = (error: IoError | null, value: T) => void
 
 /** A call in progress. Cancelling frees its resources and suppresses its callback. */
@@ -17,7 +20,10 @@ export interface ObjectEntry {
 /** One page of a listing. Some stores, such as S3 Express, sort neither the pages nor their entries. */
 export interface ObjectPage {
   readonly objects: readonly ObjectEntry[]
-  /** With `delimited`: the distinct prefixes up to and including the next slash. Their objects are not in `objects`. Some stores list emptied ones. */
+  /**
+   * For a `delimited` query, the distinct prefixes up to and including the next slash. Objects under them are omitted
+   * from `objects`. Some stores also list prefixes that have become empty.
+   */
   readonly commonPrefixes: readonly string[]
   /** The `cursor` for the next page; null on the last one. */
   readonly cursor: string | null
@@ -34,7 +40,10 @@ export interface ObjectQuery {
 export interface ByteRange {
   readonly at: number
   readonly bytes: number
-  /** Memory of exactly `bytes` that a read fills and returns. A read that has failed or was cancelled may still write to it. */
+  /**
+   * A buffer of exactly `bytes` bytes that the read fills and returns. A failed or cancelled read may still write to
+   * it.
+   */
   readonly into?: Uint8Array | undefined
 }
 
@@ -52,18 +61,21 @@ export type ObjectContent = AsyncIterable<readonly Uint8Array[]> | Iterable<read
  * network failures, EIO for a range beyond the object's end, and EOTHER for the rest, such as a missing or full bucket.
  */
 export interface ObjectStore {
-  /** For messages. It has no credentials. */
+  /** The store's URL without credentials, for use in messages. */
   readonly url: string
-  /** The caller may reuse the bytes once the call has succeeded. */
+  /** Writes an object. The caller may reuse the bytes once the call has succeeded. */
   put(key: string, bytes: Uint8Array, done: ObjectDone<void>): ObjectCall
   /** Writes an object of any size with bounded memory. An error of the source fails the call. */
   upload(key: string, source: ObjectSource, done: ObjectDone<void>): ObjectCall
   /** Reads exactly the range, or the whole object for null. */
   get(key: string, range: ByteRange | null, done: ObjectDone<Uint8Array>): ObjectCall
   list(query: ObjectQuery, done: ObjectDone<ObjectPage>): ObjectCall
-  /** Succeeds if the object does not exist. */
+  /** Deletes an object. Succeeds even if the object does not exist. */
   remove(key: string, done: ObjectDone<void>): ObjectCall
-  /** Frees the space of unfinished uploads below the prefix that began more than `ageMs` ago. 0 means all, whatever the clocks say. */
+  /**
+   * Aborts the unfinished uploads under the prefix that are older than `ageMs`, to free their space. 0 aborts all of
+   * them, regardless of clock skew.
+   */
   abortUploads(prefix: string, ageMs: number, done: ObjectDone<void>): ObjectCall
   /** Cancels all calls. */
   close(): void

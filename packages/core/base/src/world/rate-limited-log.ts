@@ -3,8 +3,8 @@ import type { Clock, LogFields, Logger } from './world.ts'
 const INTERVAL_US = 10_000_000
 
 /**
- * A logger for messages that a client can cause again and again. It writes one line of each kind in ten seconds, with the number
- * of lines left out before as `suppressed`. Kinds are never forgotten, so there must be few of them.
+ * A logger for messages that a client can trigger repeatedly. It logs each kind of message at most once in ten seconds,
+ * and reports the number of skipped lines as `suppressed`. Each kind stays in memory, so use only a few.
  */
 export class RateLimitedLog {
   private readonly log: Logger

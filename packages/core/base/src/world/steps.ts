@@ -11,7 +11,10 @@ export function runSteps<T>(steps: Steps<T>): T {
   }
 }
 
-/** Does the first step now, and each further one in a turn of its own. If the work has only one step, `done` is called before this returns. */
+/**
+ * Runs the first step now, and each later step in a separate event loop turn. If there is only one step, `done` is
+ * called synchronously.
+ */
 export function runInTurns<T>(timers: Timers, steps: Steps<T>, done: (result: T) => void): Timer {
   let timer: Timer | null = null
   let isCancelled = false
@@ -66,8 +69,8 @@ export class TimeSlicer {
 }
 
 /**
- * Limits work that arrives in many pieces, so that timers and I/O run in between. Once the limit is reached, the budget is spent until the next
- * turn, and then `renewed` is called. Work that stays below the limit needs no timer.
+ * Limits how much work runs without a break, so that timers and I/O are not starved. An exhausted budget is refilled in
+ * the next event loop turn, which calls `renewed`. No timer is set while the work stays below the limit.
  */
 export class TurnBudget {
   readonly #timers: Timers
@@ -86,7 +89,7 @@ export class TurnBudget {
     return this.#timer !== null
   }
 
-  /** Without an amount it spends all that is left. */
+  /** Spends `amount` of the budget, by default all that is left. */
   spend(amount: number = this.#limit): void {
     this.#used += amount
     if (this.#used < this.#limit) return
@@ -97,14 +100,14 @@ export class TurnBudget {
     })
   }
 
-  /** `renewed` is not called any more, and the budget stays spent. */
+  /** Exhausts the budget permanently. `renewed` is never called again. */
   end(): void {
     this.spend()
     this.#timer?.cancel()
   }
 }
 
-/** Combines short steps, so that each has up to `count` of them. */
+/** Combines up to `count` short steps into one step. */
 export function* batchSteps(count: number, steps: Steps): Steps {
   let done = 0
   for (const _ of steps) if (++done % count === 0) yield

@@ -7,7 +7,10 @@
 // With eight ticks of 250 ms the pause uses up one of them, and the response is read during the other seven.
 import type { Timer, Timers } from './world.ts'
 
-/** Calls `run` at every tick until the timer is cancelled, which `run` may do. Ticks that a pause has missed are dropped. */
+/**
+ * Calls `run` at every tick until the timer is cancelled, which `run` itself may do. Ticks missed during a process
+ * pause are dropped.
+ */
 export function everyTick(timers: Timers, tickUs: number, run: () => void): Timer {
   const tick = (): void => {
     timer = timers.after(tickUs, tick)
@@ -17,7 +20,7 @@ export function everyTick(timers: Timers, tickUs: number, run: () => void): Time
   return { cancel: () => timer.cancel() }
 }
 
-/** Calls `run` once after `delayUs`, of which a pause uses up at most one tick. */
+/** Calls `run` once after `delayUs`. A process pause counts as at most one tick of the delay. */
 export function afterTicks(
   timers: Timers,
   { delayUs, tickUs = 250_000 }: { readonly delayUs: number; readonly tickUs?: number },

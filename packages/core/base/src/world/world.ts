@@ -27,9 +27,9 @@ export interface World {
   readonly raftStore: RaftStoreFactory
   readonly compute: Compute
   readonly log: Logger
-  /** Returns the CPU time of the process and the busy time of its event loop. Only a node's own process has this. */
+  /** Returns the process's CPU time and its event loop's busy time. Present only if the node has its own process. */
   processTimes?(): { readonly cpuMs: number; readonly busyMs: number }
-  /** A state machine has made a step. Only the simulator has this, and checks the invariants of the machine. */
+  /** Called after each step of a state machine. Only the simulator implements it, to check the machine's invariants. */
   stepped?(machine: { checkInvariants?(): void }): void
   /** Stops the node after a broken invariant or a failure of its disk. */
   fatal(code: FatalCode, cause: unknown): never
@@ -38,13 +38,16 @@ export interface World {
 export type FatalCode = 'broken-invariant' | 'disk-failed' | 'store-failed'
 
 export interface Clock {
-  /** Microseconds of a monotonic clock. Its values differ between nodes. */
+  /** The time on a monotonic clock, in microseconds. Values from different nodes are not comparable. */
   monotonicUs(): number
   /** Milliseconds since 1970, by the clock of the node. */
   wallMs(): number
-  /** The earliest that the true time can be, if the clock knows its error, as a broker's does. Use it to decide that something has expired. */
+  /**
+   * Returns a lower bound on the true time, for deciding whether something has expired. Present only on clocks that
+   * know their error, such as a broker's.
+   */
   earliestMs?(): number
-  /** The wall clock defines the true time, as that of a test cluster does, so it is never doubted. */
+  /** Whether the wall clock is correct by definition, as in a test cluster, and is therefore always trusted. */
   readonly isExact?: boolean
 }
 
@@ -76,30 +79,36 @@ export interface Random {
 }
 
 /**
- * `read` opens an existing file. `create` creates or empties the file. `append` opens or creates it.
- * `overwrite` does the same, for a file that is changed only by `writeAt`.
+ * How a file is opened:
+ * - `read` opens an existing file.
+ * - `create` creates or empties the file.
+ * - `append` opens or creates the file.
+ * - `overwrite` opens or creates a file that is changed only by `writeAt`.
  */
 export type OpenMode = 'read' | 'append' | 'create' | 'overwrite'
 
 export interface Disk {
   open(path: string, mode: OpenMode, done: Done<File>): void
-  /** The same synchronously, for an append that needs a new file at once. Throws `IoError`. */
+  /** Opens a file synchronously, for an append that needs a new file immediately. Throws `IoError`. */
   openBlocking(path: string, mode: OpenMode): File
-  /** A large directory takes long. `progressed` may be called meanwhile, whenever the disk has returned a part of it. */
+  /**
+   * Lists a directory. This is slow for a large one, so `progressed` may be called whenever the disk returns some
+   * entries.
+   */
   list(path: string, done: Done<readonly DirEntry[]>, progressed?: () => void): void
   /** Creates the directory and its parents. Succeeds if it exists. */
   mkdir(path: string, done: Done<void>): void
   /**
-   * Replaces an existing file at `to`. Lost in a power failure until `syncDir` of the directory. May fail with EBUSY, and then changes nothing, while the file at
-   * `to` or a file in the directory `from` is open.
+   * Renames a file or directory, replacing any file at `to`. The rename is not durable until `syncDir`. It may fail
+   * with EBUSY, without effect, if `to` or a file inside `from` is open.
    */
   rename(from: string, to: string, done: Done<void>): void
-  /** The same synchronously. Throws `IoError`. */
+  /** The synchronous version of `rename`. Throws `IoError`. */
   renameBlocking(from: string, to: string): void
-  /** Deletes a file, or a directory with its content. Undone by a power failure until `syncDir` of the directory. */
+  /** Deletes a file, or a directory with its contents. The deletion is not durable until `syncDir`. */
   remove(path: string, done: Done<void>): void
   syncDir(path: string, done: Done<void>): void
-  /** The file system that has this path. */
+  /** Reports the space on the file system that contains `path`. */
   volume(path: string, done: Done<Volume>): void
   /** The mount point of the file system of `path`, which may not exist yet. A disk in memory does not have this method. */
   mountPoint?(path: string, done: Done<string>): void
@@ -115,16 +124,19 @@ export interface Volume {
 export interface DirEntry {
   readonly name: string
   readonly kind: 'file' | 'directory'
-  /** Bytes; 0 for a directory. */
+  /** The size in bytes, or 0 for a directory. */
   readonly size: number
-  /** Milliseconds since 1970 of the last change. */
+  /** The modification time, in milliseconds since the epoch. */
   readonly modifiedMs: number
 }
 
 export interface File {
   readonly path: string
   readonly size: number
-  /** Asks the system for the size, if `size` does not show what other programs have done to the file. Throws `IoError`. */
+  /**
+   * Reads the file size from the operating system. Present where `size` does not reflect changes by other programs.
+   * Throws `IoError`.
+   */
   sizeBlocking?(): number
   /** Appends all parts to the page cache, or throws `IoError` and changes nothing. */
   appendBlocking(parts: readonly Uint8Array[]): void
@@ -136,19 +148,22 @@ export interface File {
   writeAt(at: number, parts: readonly Uint8Array[], done: Done<void>): void
   /** Reads from position `at` into `into`. The value is the number of bytes read, which is lower than requested only at the end of the file. */
   read(at: number, into: Uint8Array, done: Done<number>): void
-  /** The same synchronously, for a few bytes that are needed at once. Throws `IoError`. */
+  /** The synchronous version of `read`, for a few bytes that are needed immediately. Throws `IoError`. */
   readBlocking(at: number, into: Uint8Array): number
-  /** Undone by a power failure until `sync`. Throws `IoError`. */
+  /** Truncates the file. The change is not durable until `sync`. Throws `IoError`. */
   truncateBlocking(size: number): void
-  /** Writes everything that was appended or truncated before to the disk. After an error every later sync fails too. */
+  /** Makes all earlier appends and truncations durable. After an error, every later sync fails too. */
   sync(done: Done<void>): void
   close(done: Done<void>): void
-  /** Frees the descriptor within the call, and ignores errors. Only for a file without unsynced writes, for which a close may wait. */
+  /**
+   * Closes the file synchronously, ignoring errors. Do not use it on a file with unsynced writes, because closing may
+   * then block.
+   */
   closeBlocking?(): void
 }
 
 export interface Listener {
-  /** With the actual port if port 0 was requested. */
+  /** The bound address, with the assigned port if port 0 was requested. */
   readonly address: Address
   close(done: Done<void>): void
 }
@@ -161,14 +176,14 @@ export interface Refusal {
   readonly refused: string
 }
 
-/** Accepts or rejects a stream by the hello of the node that opens it. */
+/** Accepts or rejects an incoming stream, based on the hello message of the node that opens it. */
 export type AcceptPeer = (hello: Uint8Array, lane: Lane, stream: PeerStream) => Accepted | Refusal
 
 /** Streams of messages (frames) between nodes. Frames of a stream arrive in order. There is no automatic reconnect; the node opens a new stream. */
 export interface Peers {
   /**
-   * `accept` is called with the hello of every node that opens a stream. It returns the handler of the stream
-   * and this node's hello, which the opener receives as `opened(hello)`, or a rejection.
+   * Listens for streams from other nodes, and calls `accept` with each opener's hello message. `accept` returns either
+   * a rejection, or a handler and this node's hello, which the opener receives as `opened(hello)`.
    */
   listen(at: Address, accept: AcceptPeer, done: Done<Listener>): void
   open(to: Address, lane: Lane, hello: Uint8Array, handler: PeerHandler): PeerStream
@@ -187,16 +202,19 @@ export interface PeerStream {
    * wait for `drained`. Frames sent before `opened` are queued.
    */
   send(frame: Uint8Array): boolean
-  /** The same for one frame in several parts. They are copied before the call returns, so the caller can reuse them. */
+  /**
+   * Like `send`, for a frame in several parts. The parts are copied before the call returns, so the caller can reuse
+   * them.
+   */
   sendParts(parts: readonly Uint8Array[]): boolean
   readonly queuedBytes: number
   close(reason: string): void
 }
 
 export interface PeerHandler {
-  /** Called only for the opener, with the hello of the other node. */
+  /** Delivers the other node's hello message. Called only on the side that opened the stream. */
   opened(hello: Uint8Array): void
-  /** The bytes belong to the handler, which may `recycle` them. */
+  /** Delivers a frame. The handler owns the bytes and may `recycle` them. */
   frame(bytes: Uint8Array): void
   drained(): void
   /** Called once, as the last event. */
@@ -212,13 +230,21 @@ export interface ByteStreams {
 export interface ByteStream {
   /** The address of the other side, `host:port`. */
   readonly remote: string
-  /** The subject of the client's valid certificate, as in RFC 2253. Missing if it has none, and until the stream is opened. */
+  /**
+   * The subject of the client's verified certificate, in RFC 2253 format. Undefined before the stream opens, or if the
+   * client has no certificate.
+   */
   readonly certificateSubject?: string | undefined
-  /** How much of what was written has not left the process, where the host knows it. It shrinks as long as the other side reads, however slowly. */
+  /**
+   * The number of written bytes still buffered in this process, if known. It shrinks as long as the peer reads, however
+   * slowly.
+   */
   readonly unsentBytes?: number | undefined
   /**
-   * Returns false if the socket's buffer is full; `drained` follows. The parts must not change until `written` runs, which happens once and
-   * never inside the call: when the kernel has the bytes, or when the stream is closed. This can be after `closed`.
+   * Writes the parts. Returns false if the socket's buffer is full, in which case `drained` follows.
+   *
+   * The parts must not change until `written` is called. That happens once, asynchronously, when the kernel has the
+   * bytes or the stream is closed. It can come after `closed`.
    */
   write(parts: readonly Uint8Array[], written?: () => void): boolean
   pause(): void
@@ -231,8 +257,9 @@ export interface ByteHandler {
   /** The chunk is valid only during the call, because its memory is reused. Copy what is needed later. */
   data(chunk: Uint8Array): void
   /**
-   * The memory to which the next bytes would be copied, if that is known; never empty. A stream may ask after a chunk, and read into it. The
-   * next chunk is then a view of its beginning. Until that chunk, the memory must not be used for anything else.
+   * Returns the non-empty buffer into which the handler would copy the next bytes, or null if unknown. After a chunk, a
+   * stream may call this and read directly into the buffer. The next chunk is then a view of the buffer's start, and
+   * nothing else may use the buffer until it arrives.
    */
   readTarget?(): Uint8Array | null
   drained(): void
@@ -256,16 +283,16 @@ export interface RaftStoreFactory {
 }
 
 /**
- * The damage that `open` found, now or at an earlier start. The log was replaced by an empty
- * one, so the node must copy it from the others before it can vote.
+ * Damage to the Raft log that `open` found, at this or an earlier startup. The log was replaced with an empty one, so
+ * the node must copy it from its peers before it can vote.
  */
 export interface Damage {
   readonly reason: string
 }
 
 /**
- * The file that an operator creates in the directory of a damaged Raft store. The next `open` removes it, and continues with the damaged log if
- * that can be read, although it may lack writes.
+ * The marker file that an operator creates in a damaged Raft store's directory to accept the damage. The next `open`
+ * removes the file and uses the log if it is readable, even though writes may be missing.
  */
 export const ACCEPT_DAMAGED_LOG = 'accept-damaged-log'
 
@@ -280,7 +307,7 @@ export interface RaftStoreState {
 
 /** Raft's log and hard state. Writes complete in order. Each one is atomic, and on disk when `done` is called. */
 export interface RaftStore {
-  /** Disk space, file descriptors or memory are missing, and writes wait for them. They do not fail. */
+  /** Whether writes are waiting for disk space, file descriptors or memory. They wait rather than fail. */
   readonly waitsForSpace: boolean
   load(done: Done<RaftStoreState>): void
   write(change: RaftWrite, done: Done<void>): void
@@ -302,8 +329,9 @@ export interface RaftWrite {
   /** Removes all entries; the next one has this index. Used when a snapshot replaces the log. */
   readonly restartAt?: number
   /**
-   * The log is complete again: the node has copied everything that it may have acknowledged before the damage, or has become another voter.
-   * Until this is written `load` reports the damage, because a partly copied log cannot be distinguished from a complete one.
+   * Marks a damaged log as complete again. The node has either copied everything that it may have acknowledged, or
+   * taken a new voter identity. `load` reports the damage until this is written, because a partly copied log looks like
+   * a complete one.
    */
   readonly healed?: boolean
 }
@@ -329,7 +357,7 @@ export type LogFields = Readonly<Record<string, unknown>>
  * reject with a `MillraceError` CONFIG_INVALID that names the setting if a file cannot be used.
  */
 export interface Tls {
-  /** Streams of which `listen` accepts only connections with TLS. */
+  /** Returns byte streams whose `listen` accepts only TLS connections. */
   streams(settings: TlsSettings): Promise<Pick<ByteStreams, 'listen'>>
   /** Connections between nodes with mutual TLS: both sides must present a node certificate. */
   peers(settings: TlsSettings, nodes: NodeCertificates): Promise<Peers>

@@ -5,7 +5,7 @@ const MIB = 2 ** 20
 const SHARED_PROGRAM_BYTES = 40e6
 const NODE = { brokers: 1, logDirectories: 1, listeners: 1, controllers: 1, registries: 2, consoles: 1 }
 
-/** What the current budgets allow all together. */
+/** Returns the sum of all current budgets. */
 function allowedBytes({
   logDirectories,
   listeners,

@@ -19,8 +19,9 @@ import { api } from '../api.ts'
 import { AUTHORIZED_OPERATIONS_OMITTED } from './shared.ts'
 
 /**
- * The brokers, topics and partitions of the cluster. Null topics means all of them, and so does an empty list in version 0. Version 7 adds leader
- * epochs, 9 is flexible, 10 adds topic ids (from 12 a request may have only the id), 13 a top-level error.
+ * Requests the brokers, topics and partitions of the cluster. A null topic list means all topics, as does an empty list
+ * in version 0. Version 7 adds leader epochs, 9 is flexible, 10 adds topic IDs, 12 allows lookup by ID alone, and 13
+ * adds a top-level error.
  */
 export const MetadataRequest = message({
   key: 3,

@@ -2,7 +2,10 @@ import { array, bytes, ignorable, int16, int32, message, nullableString, since, 
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Sends the leader's assignments, and returns the member's own. Version 3 adds static members, 4 is flexible, 5 the protocol (KIP-559). */
+/**
+ * Sends the leader's assignments, and returns the member's own. Version 3 adds static members, 4 is flexible, and 5
+ * adds the protocol type and name (KIP-559).
+ */
 export const SyncGroupRequest = message({
   key: 14,
   name: 'SyncGroupRequest',

@@ -14,7 +14,9 @@ export const SaslHandshakeRequest = message({
 })
 export type SaslHandshakeRequest = TypeOf<typeof SaslHandshakeRequest>
 
-/** The response to {@link SaslHandshakeRequest}, in the same version. It lists the mechanisms of the listener, also with an error. */
+/**
+ * The response to {@link SaslHandshakeRequest}, in the same version. It lists the listener's mechanisms, even on error.
+ */
 export const SaslHandshakeResponse = message({
   key: 17,
   name: 'SaslHandshakeResponse',

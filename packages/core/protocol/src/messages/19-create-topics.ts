@@ -31,7 +31,7 @@ export const CreateTopicsRequest = message({
     topics: array(
       struct({
         name: string,
-        /** -1: the default, or the number in the assignments. */
+        /** -1 uses the broker's default, or the number of partitions in `assignments`. */
         numPartitions: int32,
         replicationFactor: int16,
         assignments: array(struct({ partitionIndex: int32, brokerIds: array(int32) })),

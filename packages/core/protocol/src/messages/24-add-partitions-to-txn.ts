@@ -11,8 +11,9 @@ const results = array(
 )
 
 /**
- * Adds partitions to a transaction before the first records are sent there. Clients use the versions up to 3, for one transaction; brokers the
- * later ones, for several, to add or to verify the partition of a produce (KIP-890).
+ * Adds partitions to a transaction before records are sent to them. Clients use versions up to 3, which carry one
+ * transaction. Brokers use later versions, which carry several, to add or verify the partitions of Produce requests
+ * (KIP-890).
  */
 export const AddPartitionsToTxnRequest = message({
   key: 24,

@@ -2,7 +2,7 @@ import { int16, int32, int64, message, string } from '@millrace/codec'
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Adds the committed offsets of a group to a transaction, before TxnOffsetCommit up to version 4. */
+/** Adds a group's offsets to a transaction. Clients send it before TxnOffsetCommit requests of version 4 or lower. */
 export const AddOffsetsToTxnRequest = message({
   key: 25,
   name: 'AddOffsetsToTxnRequest',

@@ -2,7 +2,7 @@ import { bool, ignorable, int16, int32, int64, message, since, string } from '@m
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Commits or aborts a transaction. Since version 5 the next one has another producer epoch (KIP-890). */
+/** Commits or aborts a transaction. Since version 5, this also bumps the producer epoch (KIP-890). */
 export const EndTxnRequest = message({
   key: 26,
   name: 'EndTxnRequest',

@@ -20,7 +20,7 @@ export const WriteTxnMarkersRequest = message({
         transactionResult: bool,
         topics: array(struct({ name: string, partitionIndexes: array(int32) })),
         coordinatorEpoch: int32,
-        /** 2: the end of the transaction has raised the epoch (KIP-1228). */
+        /** 2 means that ending the transaction bumped the producer epoch (KIP-1228). */
         transactionVersion: ignorable(since(2, int8, 0)),
       }),
     ),

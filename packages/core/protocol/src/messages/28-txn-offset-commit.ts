@@ -3,8 +3,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Commits a group's offsets as a part of a transaction. Version 2 adds leader epochs, 3 the member (KIP-447); version 5 adds the offsets to the
- * transaction, too (KIP-890).
+ * Commits a group's offsets as part of a transaction. Version 2 adds leader epochs, 3 identifies the member (KIP-447),
+ * and 5 makes AddOffsetsToTxn unnecessary (KIP-890).
  */
 export const TxnOffsetCommitRequest = message({
   key: 28,

@@ -32,8 +32,8 @@ export const DescribeLogDirsRequest = message({
 export type DescribeLogDirsRequest = TypeOf<typeof DescribeLogDirsRequest>
 
 /**
- * Millrace's own field, since Kafka reports remote sizes only through JMX. It is sent only for tiered partitions, and other clients skip it. Its tag is far from
- * those of Kafka and its forks.
+ * The remote size of a tiered partition. This is a Millrace extension, since Kafka reports remote sizes only through
+ * JMX. Other clients skip the field, whose tag is far from those that Kafka and its forks use.
  */
 const remote = ignorable(
   tagged(19_794, 5, nullableStruct({ bytes: int64, logBytes: int64, pendingBytes: int64, pendingMs: int64 }), null),

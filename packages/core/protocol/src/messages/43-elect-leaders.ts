@@ -14,8 +14,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Starts leader elections: type 0 elects the preferred replica, 1 (from version 1, KIP-460) is
- * unclean. Null means every partition. Version 2 is flexible.
+ * Starts leader elections. Type 0 is a preferred election, and type 1 an unclean one (from version 1, KIP-460). A null
+ * list means all partitions. Version 2 is flexible.
  */
 export const ElectLeadersRequest = message({
   key: 43,

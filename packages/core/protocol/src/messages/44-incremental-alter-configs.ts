@@ -2,7 +2,10 @@ import { array, bool, int16, int32, int8, message, nullableString, string, struc
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Changes single keys: 0 set, 1 delete, 2 append to a list, 3 subtract from one (KIP-339). Version 1 is flexible. */
+/**
+ * Changes individual config keys (KIP-339). The operations are set (0), delete (1), append to a list (2) and subtract
+ * from a list (3). Version 1 is flexible.
+ */
 export const IncrementalAlterConfigsRequest = message({
   key: 44,
   name: 'IncrementalAlterConfigsRequest',

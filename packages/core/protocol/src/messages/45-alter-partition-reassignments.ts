@@ -15,8 +15,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Moves partitions to other replicas (KIP-455). Null replicas cancel a reassignment in progress. Version 1 can forbid that the number of replicas
- * changes (KIP-860).
+ * Reassigns partitions (KIP-455). A null replica list cancels a reassignment in progress. Version 1 can forbid changes
+ * to the replication factor (KIP-860).
  */
 export const AlterPartitionReassignmentsRequest = message({
   key: 45,

@@ -17,8 +17,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Returns the state of the metadata quorum. Version 1 adds when followers last caught up
- * (KIP-836), 2 the voters' addresses and directories (KIP-853).
+ * Returns the state of the metadata quorum. Version 1 adds each follower's last caught-up time (KIP-836), and 2 adds
+ * the voters' addresses and directories (KIP-853).
  */
 export const DescribeQuorumRequest = message({
   key: 55,

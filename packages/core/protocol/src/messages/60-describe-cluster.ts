@@ -50,7 +50,7 @@ export const DescribeClusterResponse = message({
         isFenced: ignorable(since(2, bool, false)),
       }),
     ),
-    /** `AUTHORIZED_OPERATIONS_OMITTED` if the request did not ask for them. */
+    /** The authorized cluster operations, or `AUTHORIZED_OPERATIONS_OMITTED` if they were not requested. */
     clusterAuthorizedOperations: int32,
   },
 })

@@ -3,8 +3,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Lists resources that have a configuration. Version 0 lists only subscriptions of client metrics
- * (type 16, KIP-714), 1 the requested types, or all if none is given (KIP-1142).
+ * Lists resources that have a configuration. Version 0 lists only client metrics subscriptions (type 16, KIP-714).
+ * Version 1 lists the requested types, or all types if none is given (KIP-1142).
  */
 export const ListConfigResourcesRequest = message({
   key: 74,

@@ -49,7 +49,7 @@ export const DescribeShareGroupOffsetsResponse = message({
                 partitionIndex: int32,
                 startOffset: int64,
                 leaderEpoch: int32,
-                /** -1 if it is unknown. */
+                /** The lag, or -1 if unknown. */
                 lag: ignorable(since(1, int64, -1)),
                 errorCode: int16,
                 errorMessage: nullableString,

@@ -1,15 +1,15 @@
-// One of Millrace's own APIs.
+// A Millrace-specific API that Kafka does not have.
 import { bytes, int16, message, nullableString, string, type TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 const COMMON = { key: 29_010, versions: [0, 0], flexible: 0 } as const
 
-/** Asks for a restore point, or for its progress. */
+/** Starts taking a restore point, or polls its progress. */
 export const BackUpClusterRequest = message({
   ...COMMON,
   name: 'BackUpClusterRequest',
   fields: {
-    /** Random. Only the first request with this ID to a broker asks for a point. */
+    /** A random ID. The first request with this ID to a broker starts the restore point, and later ones poll it. */
     backupId: string,
   },
 })
@@ -23,11 +23,11 @@ export const BackUpClusterResponse = message({
     errorCode: int16,
     errorMessage: nullableString,
     progress: string,
-    /** JSON; empty until the point is complete. */
+    /** The report as JSON. Empty until the restore point is complete. */
     report: bytes,
   },
 })
 export type BackUpClusterResponse = TypeOf<typeof BackUpClusterResponse>
 
-/** Only brokers with remote storage list it in ApiVersions. */
+/** The backup API. Only brokers with remote storage advertise it in ApiVersions. */
 export const BackUpClusterApi = api(BackUpClusterRequest, BackUpClusterResponse)

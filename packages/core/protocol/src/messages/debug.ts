@@ -1,15 +1,17 @@
-// One of Millrace's own APIs.
+// A Millrace-specific API that Kafka does not have.
 import { bytes, int16, int32, message, nullableString, string, type TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 const COMMON = { key: 29_020, versions: [0, 0], flexible: 0 } as const
 
-/** Changes what a node logs, or asks it for a part of a debug bundle. Every action can be repeated. */
+/** Changes a node's logging, or fetches part of a debug bundle from it. Every action is safe to retry. */
 export const DebugNodeRequest = message({
   ...COMMON,
   name: 'DebugNodeRequest',
   fields: {
-    /** A broker relays a request for another node, which may be a controller without a listener for clients. */
+    /**
+     * The target node. A broker relays requests for other nodes, including controllers that have no client listener.
+     */
     nodeId: int32,
     /** One of `logging`, `set-level`, `log-requests`, `report`, `metrics`, `start-profile` and `profile`. */
     action: string,
@@ -36,5 +38,5 @@ export const DebugNodeResponse = message({
 })
 export type DebugNodeResponse = TypeOf<typeof DebugNodeResponse>
 
-/** Brokers list it in ApiVersions only for Millrace's client. */
+/** The debug API. Brokers advertise it in ApiVersions only to Millrace's client. */
 export const DebugNodeApi = api(DebugNodeRequest, DebugNodeResponse)

@@ -16,14 +16,14 @@ import {
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Starts a restore in the broker that gets it, or asks for its progress. */
+/** Starts a restore on the receiving broker, or polls its progress. */
 export const RestoreClusterRequest = message({
   key: 29_000,
   name: 'RestoreClusterRequest',
   versions: [0, 2],
   flexible: 0,
   fields: {
-    /** Random. Only the first request with this ID starts a restore. */
+    /** A random ID. The first request with this ID starts the restore, and later ones poll it. */
     restoreId: string,
     url: string,
     dryRun: bool,
@@ -32,17 +32,21 @@ export const RestoreClusterRequest = message({
     /** -1: no limit. */
     maxReplicationFactor: int32,
     /**
-     * `cluster` and `topic` restore, `list` returns the restore points, and `verify` reads all of one. Since version 2,
-     * `delete` takes a point and deletes a topic, and `undelete` brings one back.
+     * The action to run:
+     * - `cluster` and `topic` restore a cluster or a topic.
+     * - `list` returns the restore points.
+     * - `verify` reads a restore point in full.
+     * - `delete` takes a restore point and then deletes a topic (since version 2).
+     * - `undelete` brings a deleted topic back (since version 2).
      */
     action: since(1, string, 'cluster'),
-    /** Selects the newest restore point that is not after this time. -1: the newest. */
+    /** Selects the newest restore point at or before this time. -1 selects the newest of all. */
     atMs: since(1, int64, -1),
-    /** Ignores the restore points. */
+    /** Whether to restore from the cluster snapshot, ignoring the restore points. */
     fromSnapshot: since(1, bool, false),
     topic: since(1, string, ''),
     newName: since(1, string, ''),
-    /** The topic to delete. A request that is repeated must not delete a later topic of that name. */
+    /** The ID of the topic to delete, so that a retried request cannot delete a newer topic with the same name. */
     topicId: since(2, string, ''),
   },
 })
@@ -57,16 +61,16 @@ export const RestoreClusterResponse = message({
   fields: {
     errorCode: int16,
     errorMessage: nullableString,
-    /** Set if the restore itself has failed. */
+    /** The suggested fix, if the restore itself failed. */
     fix: nullableString,
     progress: string,
-    /** JSON; empty until the restore has ended. */
+    /** The report as JSON. Empty until the restore has finished. */
     report: bytes,
   },
 })
 export type RestoreClusterResponse = TypeOf<typeof RestoreClusterResponse>
 
-/** Only brokers with remote storage list it in ApiVersions. */
+/** The restore API. Only brokers with remote storage advertise it in ApiVersions. */
 export const RestoreClusterApi = api(RestoreClusterRequest, RestoreClusterResponse)
 
 /** One step of a restore. `records` are batches of metadata records. */
@@ -104,5 +108,5 @@ export const RestoreMetadataResponse = message({
 })
 export type RestoreMetadataResponse = TypeOf<typeof RestoreMetadataResponse>
 
-/** From a broker to the controller. No listener serves it. */
+/** An internal API that brokers call on the controller. Client listeners do not serve it. */
 export const RestoreMetadataApi = api(RestoreMetadataRequest, RestoreMetadataResponse)

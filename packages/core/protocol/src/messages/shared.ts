@@ -3,9 +3,9 @@ import { array, int32, int64, int8, nullableString, string, struct, tagged } fro
 /** The value of an authorized-operations field if the request did not ask for it (0 would mean that no operation is allowed). */
 export const AUTHORIZED_OPERATIONS_OMITTED = -2_147_483_648
 
-/** The present leader of a partition (KIP-951), which saves clients a metadata request. */
+/** The current leader of a partition (KIP-951), which saves clients a metadata request. */
 export const leaderIdAndEpoch = struct({ leaderId: int32, leaderEpoch: int32 })
-/** No new leader. Use this object itself, because it is encoded faster than an equal one. */
+/** The value for "no new leader". Use this exact object, because it encodes faster than an equal copy. */
 export const NO_LEADER = { leaderId: -1, leaderEpoch: -1 } as const
 
 /** The address of a leader that a response names (KIP-951). */

@@ -15,10 +15,12 @@ export interface GoldenFrame {
 }
 
 /**
- * Frames that `record.ts` recorded between Apache Kafka 4.3.1 and its Java clients 4.3.1, kafkajs 2.2.4, @platformatic/kafka 2.12.1 and kcat 1.7.1
- * (librdkafka 2.0.2); those of transactions also with confluent-kafka 2.16.1 (`librdkafka`). Requests that only brokers send to each other are
- * marked `java`, too. The client `broker` marks responses to requests that none of these clients sends any more. Each line has the key, version,
- * direction, client and bytes in hex.
+ * Returns the frames that `record.ts` recorded between Apache Kafka 4.3.1 and these clients: Java 4.3.1, kafkajs
+ * 2.2.4, @platformatic/kafka 2.12.1, kcat 1.7.1 (librdkafka 2.0.2) and, for transactions, confluent-kafka 2.16.1
+ * (labelled `librdkafka`).
+ *
+ * Inter-broker requests are labelled `java`. The label `broker` marks responses to requests that none of these clients
+ * still sends. Each line of the file has the API key, version, direction, client and bytes in hex.
  */
 export function goldenFrames(): GoldenFrame[] {
   const text = readFileSync(join(dirname(fileURLToPath(import.meta.url)), 'frames.txt'), 'utf8')

@@ -1,6 +1,8 @@
-// A recording proxy: `node record.ts LISTEN_PORT BROKER_PORT OUT.jsonl CLIENT [LOWER_BY [KEY]]`. It listens at the address that a Kafka broker
-// advertises and writes every frame as a line of JSON. It reduces the versions that the broker offers to the ones declared here, minus LOWER_BY (for
-// all APIs, or for one), so that the same clients can be made to use every version. `collect.ts` selects frames from its output.
+// A recording proxy: `node record.ts LISTEN_PORT BROKER_PORT OUT.jsonl CLIENT [LOWER_BY [KEY]]`. It listens at a Kafka
+// broker's advertised address, and writes every frame as a line of JSON for `collect.ts`.
+//
+// To make the same clients use every version, it caps the broker's advertised versions at Millrace's maximum minus
+// LOWER_BY. With KEY, only that API is lowered.
 import { appendFileSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import type { Socket } from 'node:net'

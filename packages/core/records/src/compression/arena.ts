@@ -3,9 +3,9 @@ export const ARENA_INPUT_BYTES = 1024 * 1024
 const WORD_BYTES = 4
 /** A copy may read and overwrite up to this many bytes after its end. */
 const STEP_BYTES = 16
-/** From this length on a native copy is faster. */
+/** Copies of at least this length are faster in native code. */
 const LONG_BYTES = 256
-/** The output begins at 0, and the input here. */
+/** The position of the input in the arena. The output begins at 0. */
 export const INPUT_AT = ARENA_OUTPUT_BYTES + STEP_BYTES
 
 /**
@@ -15,7 +15,7 @@ export const INPUT_AT = ARENA_OUTPUT_BYTES + STEP_BYTES
 export interface Arena {
   readonly bytes: Uint8Array
   byte(at: number): number
-  /** Little endian. */
+  /** Reads a little-endian uint16. */
   uint16(at: number): number
   /** Copies `length` bytes from the input to the output. */
   literal(from: number, to: number, length: number): void
@@ -24,9 +24,11 @@ export interface Arena {
 }
 
 /**
- * LZ4 and snappy consist of copies of a few bytes, for which `set` is too slow, so these move whole words. The memory is a constant of a
- * closure, because V8 then compiles its address and size into the decoders. With fields or parameters they take a third longer.
- * `| 0` saves the overflow checks.
+ * Creates the arena. LZ4 and snappy mostly copy a few bytes at a time, for which `set` is too slow, so the arena copies
+ * whole words.
+ *
+ * Its memory is a closure constant, which lets V8 compile the address and size into the decoders. With fields or
+ * parameters, decoding takes a third longer. `| 0` avoids overflow checks.
  */
 export function createArena(): Arena {
   const bytes = new Uint8Array(INPUT_AT + ARENA_INPUT_BYTES + STEP_BYTES)

@@ -3,7 +3,10 @@ import { constants, gzip, gzipSync, zstdCompress, zstdCompressSync } from 'node:
 import { compressLz4 } from './lz4.ts'
 import { compressSnappy } from './snappy.ts'
 
-/** Compresses a records section synchronously. `level` is that of gzip or zstd; their default if absent. */
+/**
+ * Compresses a records section synchronously. `level` applies to gzip and zstd, and defaults to the codec's own
+ * default.
+ */
 export function compress(codec: Codec, bytes: Uint8Array, level?: number): Uint8Array {
   switch (codec) {
     case 'none':
@@ -21,7 +24,7 @@ export function compress(codec: Codec, bytes: Uint8Array, level?: number): Uint8
   }
 }
 
-/** The same in the background for gzip and zstd. `done` never runs within the call. */
+/** Like {@link compress}, but runs gzip and zstd in the background. `done` is always called asynchronously. */
 export function compressAsync(
   codec: Codec,
   bytes: Uint8Array,

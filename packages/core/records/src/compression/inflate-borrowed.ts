@@ -17,8 +17,9 @@ const DECODERS = {
 let arena: Arena | null = null
 
 /**
- * Decompresses a records section into memory that **the next call overwrites**. Returns the same bytes as `inflate`, or null if they are
- * invalid, too large for `limit` or that memory, or unusually encoded. Then only `inflate` can tell whether they are valid.
+ * Like `inflate`, but decompresses into a shared buffer that **the next call overwrites**. Returns null if the input is
+ * invalid or unusually encoded, or if the output exceeds `limit` or the buffer. In that case, call `inflate` to find
+ * out whether the input is valid.
  */
 export function inflateBorrowed(codec: Codec, bytes: Uint8Array, limit: number): Uint8Array | null {
   if (codec === 'none') return bytes

@@ -11,9 +11,9 @@ const MIN_CHUNK_BYTES = 16 * 1024
 const MAX_CHUNK_BYTES = 1024 * 1024
 
 /**
- * Decompresses a records section synchronously, to at most `limit` bytes. Throws {@link InvalidBatch} with code 10 if the result would be
- * larger, and with code 87 if the bytes are invalid. With `none` it returns the bytes themselves. Of several LZ4
- * frames it reads only the first.
+ * Decompresses a records section synchronously. Throws {@link InvalidBatch} with MESSAGE_TOO_LARGE if the result would
+ * exceed `limit` bytes, and with INVALID_RECORD if the input is invalid. The codec `none` returns the input itself. For
+ * LZ4, only the first frame is read.
  */
 export function inflate(codec: Codec, bytes: Uint8Array, limit: number): Uint8Array {
   const problem = framingProblem(codec, bytes)
@@ -22,8 +22,8 @@ export function inflate(codec: Codec, bytes: Uint8Array, limit: number): Uint8Ar
 }
 
 /**
- * Like {@link inflate}, for a batch that is already in a log. Earlier releases stored whatever Node's decoder accepts,
- * such as padding after a zstd frame, so that decoder gets such bytes as they are.
+ * A lenient {@link inflate} for batches that are already in a log. Earlier releases stored anything that Node's decoder
+ * accepts, such as padding after a zstd frame, so such input is passed to that decoder unchanged.
  */
 export function inflateStored(codec: Codec, bytes: Uint8Array, limit: number): Uint8Array {
   switch (codec) {
@@ -42,7 +42,7 @@ export function inflateStored(codec: Codec, bytes: Uint8Array, limit: number): U
   }
 }
 
-/** Like {@link inflateStored}, in the background for gzip and zstd. `done` never runs within the call. */
+/** Like {@link inflateStored}, but runs gzip and zstd in the background. `done` is always called asynchronously. */
 export function inflateAsync(
   codec: Codec,
   bytes: Uint8Array,
@@ -96,8 +96,8 @@ function joined(parts: readonly Uint8Array[]): Uint8Array {
 }
 
 /**
- * zlib writes its output in chunks. Each further chunk costs a copy, and in the background a change of threads, so the first one is large
- * enough for most batches.
+ * Chooses a zlib chunk size that fits most batches in one chunk. Each extra chunk costs a copy, plus a thread switch
+ * for background calls.
  */
 function outputOptions(bytes: Uint8Array, limit: number): { maxOutputLength: number; chunkSize: number } {
   const chunkSize = Math.min(Math.max(bytes.length * TYPICAL_RATIO, MIN_CHUNK_BYTES), MAX_CHUNK_BYTES)

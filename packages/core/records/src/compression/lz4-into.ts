@@ -7,7 +7,7 @@ const INDEPENDENT_BLOCKS = 0x20
 const BLOCK_CHECKSUMS = 0x10
 const CONTENT_SIZE = 0x08
 const CONTENT_CHECKSUM = 0x04
-/** Of the flags and the block size code, read as one big-endian number. */
+/** The reserved bits of the flags byte and the block size byte, read together as one big-endian number. */
 const RESERVED_BITS = 0x028f
 const FAILED = -1
 
@@ -25,14 +25,14 @@ export function inflateLz4Into(bytes: Uint8Array, arena: Arena, maxBytes: number
     const end = block.stored
       ? size + length
       : decodeBlock(arena, block, { window: isLinked ? 0 : size, start: size, limit })
-    // Some readers take an empty block for the end of the frame.
+    // Reject an empty block, because some readers treat it as the end of the frame.
     if (end === FAILED || end === size) return null
     size = end
   }
   return isIntact(bytes, frame, arena.bytes.subarray(0, size)) ? size : null
 }
 
-/** Checks all that a frame states about itself and its content. */
+/** Checks a frame's header fields and checksums against its content. */
 function isIntact(bytes: Uint8Array, { flags, blocks, end }: Frame, content: Uint8Array): boolean {
   const view = dataView(bytes)
   const has = (flag: number): boolean => (flags & flag) !== 0

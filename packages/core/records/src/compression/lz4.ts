@@ -6,8 +6,8 @@ const FRAME_MAGIC = 0x184d2204
 const BLOCK_BYTES = 64 * 1024
 const UNCOMPRESSED_BIT = 0x80000000
 /**
- * Magic, flags (version 1, independent blocks), block size (64 KiB) and the checksum of this header. Kafka's own clients write the same.
- * Their readers keep one block in memory, so it should be small.
+ * The LZ4 frame header that Kafka's clients also write: magic, flags (version 1, independent blocks), block size (64
+ * KiB) and header checksum. Blocks are small because readers hold a whole block in memory.
  */
 const FRAME_HEADER = Uint8Array.of(0x04, 0x22, 0x4d, 0x18, 0x60, 0x40, 0x82)
 const END_MARK_BYTES = 4
@@ -39,8 +39,8 @@ export function compressLz4(bytes: Uint8Array): Uint8Array {
 }
 
 /**
- * Decompresses one LZ4 frame, with linked or independent blocks and with or without checksums. The library has no size limit, so the size
- * is computed from the frame before. Throws {@link InvalidBatch}.
+ * Decompresses one LZ4 frame, with linked or independent blocks and optional checksums. The library has no size limit,
+ * so the output size is computed and checked first. Throws {@link InvalidBatch}.
  */
 export function inflateLz4(bytes: Uint8Array, limit: number): Uint8Array {
   const frame = parseFrame(bytes)

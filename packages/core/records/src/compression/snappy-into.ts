@@ -1,7 +1,10 @@
 import { type Arena, INPUT_AT } from './arena.ts'
 import { preamble, splitBlocks } from './snappy.ts'
 
-/** The kinds of elements. The last kind, a copy with an offset of four bytes, is left to `inflateSnappy`: usual compressors write none. */
+/**
+ * Snappy's element types. The copy with a four-byte offset is left to `inflateSnappy`, because common compressors never
+ * write it.
+ */
 const LITERAL = 0
 const SHORT_COPY = 1
 const COPY = 2
@@ -19,7 +22,7 @@ export function inflateSnappyInto(bytes: Uint8Array, arena: Arena, limit: number
   return size
 }
 
-/** Whether the input fills the output from `start` to `limit` exactly. */
+/** Decodes one block. Returns whether it fills the output exactly from `start` to `limit`. */
 function decodeBlock(arena: Arena, inputBytes: number, start: number, limit: number): boolean {
   const end = (INPUT_AT + inputBytes) | 0
   let at = INPUT_AT | 0

@@ -1,4 +1,4 @@
-// The library has no types. This line makes ours known also when another package compiles this file.
+// The library ships no types. This reference loads our declarations even when another package compiles this file.
 // oxlint-disable-next-line typescript/triple-slash-reference
 /// <reference path="./snappyjs.d.ts" />
 import { ErrorCode } from '@millrace/base'
@@ -36,7 +36,7 @@ export function compressSnappy(bytes: Uint8Array): Uint8Array {
   return out
 }
 
-/** A plain Uint8Array, because the library returns a Buffer if it gets one. */
+/** Returns a plain Uint8Array view, because the library would return a Buffer if it were given one. */
 function plain(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
 }
@@ -46,7 +46,7 @@ export function inflateSnappy(bytes: Uint8Array, limit: number): Uint8Array {
   return inflateBlocks(splitBlocks(bytes), limit)
 }
 
-/** The raw blocks of either format. Throws {@link InvalidBatch}. */
+/** Returns the raw snappy blocks of a snappy-java stream or of a single raw block. Throws {@link InvalidBatch}. */
 export function splitBlocks(bytes: Uint8Array): Uint8Array[] {
   if (!isXerial(bytes)) return [bytes]
   const blocks: Uint8Array[] = []
@@ -71,7 +71,7 @@ function inflateBlocks(blocks: readonly Uint8Array[], limit: number): Uint8Array
       ErrorCode.MESSAGE_TOO_LARGE,
       `snappy: the data decompresses to ${total} bytes, more than the limit of ${limit} bytes`,
     )
-  // A copy element of two bytes gives at most 64 bytes. Check this before the memory is allocated.
+  // Reject an impossible length before allocating memory. A two-byte copy element expands to at most 64 bytes.
   const capacity = blocks.reduce((sum, block) => sum + block.length * 64, 0)
   if (total > capacity)
     throw corrupt(`the data has an uncompressed length of ${total} bytes, but can hold at most ${capacity}`)
@@ -100,8 +100,8 @@ export function preamble(block: Uint8Array): { length: number; after: number } {
 }
 
 /**
- * Decodes one raw snappy block into `out`, which it must fill exactly. The library's own decoder can run for ever: a literal length of 2^31
- * moves it backwards. This one always moves forward.
+ * Decodes one raw snappy block, which must fill `out` exactly. The library's decoder is not used because it can loop
+ * forever: a literal length of 2^31 makes it move backwards.
  */
 function inflateBlock(block: Uint8Array, from: number, out: Uint8Array): void {
   let at = from

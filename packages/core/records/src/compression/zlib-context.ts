@@ -11,7 +11,7 @@ interface Handle {
   writeSync?(...args: [flush: number, ...input: Range, ...output: Range]): void
 }
 
-/** One native decompressor for many inputs. It is replaced after any input that it did not read to its end. */
+/** A native decompressor that is reused across inputs. It is replaced whenever it fails to consume a whole input. */
 class ZlibContext<Stream extends Transform> {
   stream: Stream | null = null
   private readonly create: () => Stream
@@ -23,7 +23,7 @@ class ZlibContext<Stream extends Transform> {
   }
 
   inflate(bytes: Uint8Array, into: Uint8Array, limit: number): number | null {
-    // An error destroys the stream at once, and its event follows later.
+    // Ignore the `error` event: an error destroys the stream immediately, before the event arrives.
     const stream = (this.stream ??= this.create().on('error', () => undefined))
     const handle = Reflect.get(stream, '_handle') as Handle | undefined
     const state: unknown = Reflect.get(stream, '_writeState')
@@ -41,18 +41,23 @@ class ZlibContext<Stream extends Transform> {
 const gzip = new ZlibContext(() => createGunzip() as Gunzip & ZlibReset, constants.Z_FINISH)
 const zstd = new ZlibContext(() => createZstdDecompress(), constants.ZSTD_e_end)
 
-/** Returns the decompressed size; null unless the bytes are valid and need less than `limit`. */
+/**
+ * Decompresses gzip into the arena and returns the size. Returns null if the input is invalid or the output reaches
+ * `limit`.
+ */
 export function inflateGzipInto(bytes: Uint8Array, arena: Arena, limit: number): number | null {
   gzip.stream?.reset()
   return gzip.inflate(bytes, arena.bytes, limit)
 }
 
 /**
- * The same for zstd, where a reset would free the context and its window. The end of a frame makes it ready for the next one. Node does not
- * report that end, so the context gets only whole frames: otherwise one client's batch would continue another's.
+ * Like {@link inflateGzipInto}, for zstd. The context is not reset, because that would free its window; finishing a
+ * frame makes it ready for the next. Node does not report the end of a frame, so only whole frames are passed in.
+ * Otherwise one client's batch could continue another's.
  */
 export function inflateZstdInto(bytes: Uint8Array, arena: Arena, limit: number): number | null {
   if (!isOneZstdFrame(bytes)) return null
-  // With this much room zstd follows references beyond the window, which a consumer's decoder cannot.
+  // Cap the output at the window size. With more room, zstd would accept references beyond the window, which a
+  // consumer's decoder cannot follow.
   return zstd.inflate(bytes, arena.bytes, Math.min(limit, windowBytes(bytes) + 1))
 }

@@ -1,10 +1,10 @@
-// Node's versions differ in what they do with an incomplete zstd frame and with the bytes after a frame, so its decoder
-// gets one whole frame at a time. RFC 8878, section 3.1, has the format.
+// Splits zstd data into frames (RFC 8878, section 3.1). Node's decoder is given one whole frame at a time, because Node
+// versions treat incomplete frames and trailing bytes differently.
 import type { Codec } from '@millrace/base'
 import { dataView } from './arena.ts'
 
 const MAGIC = 0xfd2fb528
-/** The last four bits of this number are arbitrary. */
+/** The magic number of a skippable frame. Its lowest four bits can have any value. */
 const SKIPPABLE_MAGIC = 0x184d2a50
 const SINGLE_SEGMENT = 0x20
 const HAS_CHECKSUM = 0x04
@@ -13,18 +13,27 @@ const MIN_FRAME_BYTES = 8
 const BLOCK_HEADER_BYTES = 3
 const MAX_BLOCK_BYTES = 128 * 1024
 const RLE_BLOCK = 1
-/** This is 8 MiB, the window of level 19. */
+/** The window descriptor for 8 MiB, the window size of compression level 19. */
 const MAX_USUAL_WINDOW_DESCRIPTOR = 13 << 3
-/** Each frame costs a native context, however small it is. Kafka's clients write one frame. */
+/**
+ * The maximum number of frames in a batch. Even a tiny frame costs a native context, and Kafka's clients write only
+ * one.
+ */
 const MAX_FRAMES = 256
 
-/** Returns why a produced records section must be refused although Node may decompress it, or null. */
+/**
+ * Returns why a produced records section has unacceptable zstd framing, even if Node could decompress it. Returns null
+ * if it is acceptable.
+ */
 export function framingProblem(codec: Codec, bytes: Uint8Array): string | null {
   if (codec !== 'zstd' || splitZstdFrames(bytes) !== null) return null
   return `zstd: the data must consist of whole, valid frames, and of at most ${MAX_FRAMES}`
 }
 
-/** Returns the frames that have content, or null if there are too many, or any bytes that are not a whole frame. */
+/**
+ * Returns the frames that have content. Returns null if there are too many frames, or if any bytes are not part of a
+ * whole frame.
+ */
 export function splitZstdFrames(bytes: Uint8Array): Uint8Array[] | null {
   const view = dataView(bytes)
   const frames: Uint8Array[] = []
@@ -53,7 +62,9 @@ export function windowBytes(frame: Uint8Array): number {
   return ((frame[4] as number) & SINGLE_SEGMENT) === 0 ? 1024 << ((frame[5] as number) >>> 3) : Infinity
 }
 
-/** The position after the frame at `from`. It is beyond the bytes if the frame is incomplete or invalid. */
+/**
+ * Returns the end of the frame at `from`. For an incomplete or invalid frame, the result is past the end of the input.
+ */
 function frameEnd(view: DataView, from: number): number {
   if (from + MIN_FRAME_BYTES > view.byteLength) return Infinity
   const magic = view.getUint32(from, true)

@@ -1,9 +1,12 @@
 import { getOrInsert } from '@millrace/base'
 
-/** A name; null: the default, for every name without an entry of its own; undefined: the entry does not depend on it. */
+/**
+ * The user or client ID of a quota entry. Null is the default, for names without their own entry. Undefined means that
+ * the entry ignores this part.
+ */
 type Part = string | null | undefined
 
-/** The limit of one client, and who shares it. */
+/** The limit that applies to a client, and which clients share it. */
 export interface ClientLimit {
   readonly value: number
   /** Null: the limit is shared by all users. */
@@ -13,9 +16,11 @@ export interface ClientLimit {
 }
 
 /**
- * One kind of quota for users, client ids and pairs of both. The most specific entry applies, in Kafka's order: the user
- * with the client id, the user with the default client id, the user; then the same for the default user; then the
- * client id and the default client id for all users together.
+ * The limits of one quota type. The most specific entry applies, in Kafka's order:
+ *
+ * 1. The user: with the client ID, with the default client ID, then alone.
+ * 2. The default user, in the same three forms.
+ * 3. The client ID, then the default client ID, shared by all users.
  */
 export class ClientLimits {
   private readonly byUser = new Map<Part, Map<Part, number>>()
@@ -28,7 +33,7 @@ export class ClientLimits {
     getOrInsert(this.byUser, user, () => new Map<Part, number>()).set(clientId, value)
   }
 
-  /** Whether an entry exists that these clients share. */
+  /** Whether a quota entry exists for this group of clients. */
   has({ user, clientId }: Pick<ClientLimit, 'user' | 'clientId'>): boolean {
     const partsOf = (name: string | null): readonly Part[] => (name === null ? [undefined] : [name, null])
     return partsOf(user).some((one) => partsOf(clientId).some((other) => this.byUser.get(one)?.has(other)))

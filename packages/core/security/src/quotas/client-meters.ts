@@ -4,14 +4,17 @@ import { ClientLimits } from './client-limits.ts'
 
 /** A meter that was not used for this long is removed. */
 const IDLE_MS = 3_600_000
-/** Clients choose their ids, so there can be any number of them. With more meters than this the oldest one is removed. */
+/**
+ * The maximum number of meters, above which the oldest is evicted. Clients choose their own IDs, so the number must be
+ * capped.
+ */
 const MAX_METERS = 10_000
 
-/** What the clients that share a limit have used. */
+/** The combined usage of the clients that share a limit. */
 export interface ClientMeter<Usage> {
-  /** The address instead of the user for `connection_creation_rate`. Null: all users together. */
+  /** The user, or null if all users share the meter. For `connection_creation_rate`, this is the IP address. */
   readonly user: string | null
-  /** Null: all client ids together. */
+  /** The client ID, or null if all client IDs share the meter. */
   readonly clientId: string | null
   readonly usage: Usage
   limit: number
@@ -43,7 +46,7 @@ export class ClientMeters<Usage> {
     return this.meters.values()
   }
 
-  /** The quotas have changed. What clients have used before still counts, if they still have a limit. */
+  /** Applies changed quotas. Clients that still have a limit keep their recorded usage. */
   setQuotas(quotas: Iterable<ClientQuota>): void {
     this.version++
     this.limits = new ClientLimits()

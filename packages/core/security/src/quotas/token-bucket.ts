@@ -1,13 +1,12 @@
 import type { QuotaWindows } from './usage-rate.ts'
 
 /**
- * Permits for changes, refilled with `limit` per second. The bucket holds what all windows together allow, so a client
- * can make many changes at once and then has to wait. Kafka limits the changes of topics and partitions this way
- * (KIP-599).
+ * A token bucket for topic and partition mutations, as in Kafka (KIP-599). It refills at `limit` tokens per second, and
+ * holds the allowance of all quota windows. A client can thus make a burst of changes, and then has to wait.
  */
 export class TokenBucket {
   private readonly burstSeconds: number
-  /** Negative when the last change took more than there was. Null: full. */
+  /** The available tokens, or null if the bucket is full. Negative if the last change overdrew it. */
   private tokens: number | null = null
   private refilledMs = 0
 
@@ -15,12 +14,12 @@ export class TokenBucket {
     this.burstSeconds = (count * lengthMs) / 1000
   }
 
-  /** Takes permits, also if there are fewer. */
+  /** Takes tokens, even if the balance becomes negative. */
   take(amount: number, limit: number, nowMs: number): void {
     this.tokens = this.refill(limit, nowMs) - amount
   }
 
-  /** How long until no permit is owed any more. */
+  /** Returns the time until the balance is no longer negative. */
   waitMs(limit: number, nowMs: number): number {
     const tokens = this.refill(limit, nowMs)
     return tokens >= 0 ? 0 : Math.round((-tokens / limit) * 1000)

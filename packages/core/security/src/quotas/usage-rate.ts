@@ -1,4 +1,4 @@
-/** How usage is measured: over this number of windows, the last of which is not complete yet. */
+/** The sample windows over which usage is measured. `count` includes the current, incomplete window. */
 export interface QuotaWindows {
   readonly count: number
   readonly lengthMs: number
@@ -11,13 +11,13 @@ interface Window {
 }
 
 /**
- * How much a client uses per second. The windows and their limits are those of Kafka, so that a client is throttled for
- * the same times: a window begins with the first use after the last window, and is forgotten when its last use is older
- * than all windows together.
+ * Measures a client's usage per second with the same windows as Kafka, so that throttle times match. A window begins
+ * with the first use after the previous one ends. It expires when its last use is older than the total length of all
+ * windows.
  */
 export class UsageRate {
   private readonly windows: QuotaWindows
-  /** A ring with one more than `windows.count`, because the oldest window can begin before the measured time. */
+  /** A ring buffer of `windows.count + 1` windows, because the oldest can begin before the measured period. */
   private readonly ring: Window[]
   private current = 0
 
@@ -26,7 +26,7 @@ export class UsageRate {
     this.ring = [{ amount: 0, startMs: nowMs, lastUseMs: nowMs }]
   }
 
-  /** A negative amount takes back an earlier one. */
+  /** Records usage. A negative amount refunds earlier usage. */
   record(amount: number, nowMs: number): void {
     const window = this.windowAt(nowMs)
     window.amount += amount
@@ -39,7 +39,7 @@ export class UsageRate {
     return this.total() / (this.measuredMs(nowMs) / 1000)
   }
 
-  /** How long nothing may be used until the rate is down to the limit; 0 if it is not above. */
+  /** Returns how long the client must pause for its rate to drop to the limit, or 0 if it is within the limit. */
   waitMs(limit: number, nowMs: number): number {
     const rate = this.perSecond(nowMs)
     if (rate <= limit) return 0
@@ -67,8 +67,8 @@ export class UsageRate {
   }
 
   /**
-   * The time since the oldest window began. Missing windows are added, because a client that has just started would seem
-   * to have a very high rate.
+   * Returns the time since the oldest window began, padded for missing windows. Without the padding, a new client would
+   * appear to have a very high rate.
    */
   private measuredMs(nowMs: number): number {
     const { count, lengthMs } = this.windows

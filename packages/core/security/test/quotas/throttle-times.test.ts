@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { TokenBucket } from '../../src/quotas/token-bucket.ts'
 import { UsageRate } from '../../src/quotas/usage-rate.ts'
-// What the sensors of Apache Kafka 4.3.1 said for random uses: [time, amount, throttle time].
+// The fixtures are the output of Apache Kafka 4.3.1's sensors for random usage, as [time, amount, throttle time].
 import kafka from './kafka-throttle-times.json' with { type: 'json' }
 
 const throttled = (sensors: readonly { readonly uses: readonly (readonly number[])[] }[]): number =>
