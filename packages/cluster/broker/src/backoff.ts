@@ -17,7 +17,7 @@ export class Backoff {
     return delay - this.random.below(Math.floor(delay / 4))
   }
 
-  /** To be called after a successful attempt. */
+  /** Resets the delay. Call it after a successful attempt. */
   reset(): void {
     this.failures = 0
   }

@@ -44,41 +44,50 @@ import type { BrokerConfig, BrokerContext } from './types.ts'
 
 /** The broker role of one node. */
 export interface Broker {
-  /** What the Kafka listeners serve from. */
+  /** The broker state that the Kafka API handlers use. */
   readonly context: BrokerContext
   /**
-   * Recovers the logs, registers with the controller, and follows the metadata. Calls `done` when this broker serves clients, or with an
-   * error if it never will: an `IoError` of the directories, or a `MillraceError` of the registration. Then it must be stopped.
+   * Recovers the logs, registers with the controller and starts following the metadata. Calls `done` once the broker
+   * serves clients.
+   *
+   * On failure, `done` receives an `IoError` (log directories) or a `MillraceError` (registration), and the caller must
+   * stop the broker.
    */
   start(done: (error: Error | null, value: void) => void): void
   /**
-   * Controlled shutdown: has the controller move all leaderships to other brokers, as long as the timeout allows. Then responds to all waiting
-   * clients, syncs the logs, and marks them as cleanly closed. Calls `silent` when all clients have their responses: the caller should close
-   * their connections then, because syncing many logs takes seconds. To be called once, at any time after `start`.
+   * Performs a controlled shutdown. Asks the controller to move all leaderships away and waits up to the timeout. Then
+   * responds to waiting clients, syncs the logs and marks them as cleanly closed. Call it once, at any time after
+   * `start`.
+   *
+   * `silent` is called when all responses have been sent. The caller should close client connections at that point,
+   * because syncing many logs takes seconds.
    */
   stop(done: Done<void>, silent?: () => void): void
-  /** Another broker opens a stream: a follower (`hello.purpose` is `replication`), a coordinator of groups (`offsets`), or a client inside of it (`kafka` or `kafkaUser`). */
+  /**
+   * Accepts a stream from another broker. `hello.purpose` identifies a follower (`replication`), a group coordinator
+   * (`offsets`), or a client inside that node (`kafka` or `kafkaUser`).
+   */
   accept(hello: Hello, lane: Lane, stream: PeerStream): Accepted | Refusal
   /** Carries Kafka's protocol and HTTP between nodes. */
   readonly nodeStreams: NodeStreams
-  /** Requests between brokers, for the node's services. */
+  /** Lets the node's services send and serve inter-broker requests. */
   readonly requests: Pick<BrokerRequests, 'serve' | 'send'>
-  /** How far the groups that this broker coordinates are behind. */
+  /** The consumer lag of the groups that this broker coordinates. */
   readonly lags: GroupLags
-  /** Null without `remote.log.storage.url`. */
+  /** Tiered storage, or null if `remote.log.storage.url` is not set. */
   readonly tiering: BrokerTiering | null
   /** Restore points. Null without `remote.log.storage.url`. */
   readonly backups: Backups | null
   /** The time that most clocks of the cluster have reached; see `TrustedClock.reachedMs`. */
   reachedMs(): number
-  /** Called after each change of the metadata, with whether the settings of any topic may have changed. */
+  /** Called after each metadata change. `hasNewConfigs` is true if any topic's settings may have changed. */
   onImageChanged: (hasNewConfigs: boolean) => void
-  /** For health checks and metrics. */
+  /** Returns the broker's status for health checks and metrics. */
   status(): BrokerStatus
   readonly inspection: BrokerInspection
 }
 
-/** The streams that `Broker.accept` takes. */
+/** The kinds of streams that `Broker.accept` handles. */
 export const BROKER_PURPOSES: ReadonlySet<Hello['purpose']> = new Set([
   'replication',
   'offsets',
@@ -126,7 +135,7 @@ class BrokerNode implements Broker, BrokerInspection {
     const { schedule, pending, responses } = turn
     const partitionLogger = new PartitionLogger(host.log, schedule)
 
-    // Everything uses the trusted clock. Only the logs wait for a stalled directory; other disk calls fail.
+    // All components use the trusted clock. If a directory stalls, log I/O waits, while all other disk calls fail fast.
     const clock = (this.clock = new TrustedClock(host, config.nodeId))
     const logWorld = Object.create(host, { clock: { value: clock } }) as World
     const logEnv: BrokerEnv = { world: logWorld, config, counters, partitionLogger, schedule }
@@ -263,7 +272,10 @@ class BrokerNode implements Broker, BrokerInspection {
     membership.connect(diskReport, events, this.clock)
   }
 
-  /** Applies a change of the metadata image to all parts. The replicas may take many turns, and clients that wait for an election wait for them. */
+  /**
+   * Applies a metadata change to all components. Updating the replicas can take many event loop turns, and clients
+   * waiting for a leader election are answered only afterwards.
+   */
   private *imageChanged(changes: MetadataDelta): Steps {
     const { image, failures } = this.membership
     if (changes.all) this.disks.generations.logOutdated(image.brokers.get(this.context.config.nodeId)?.outdated ?? [])
@@ -333,7 +345,7 @@ class BrokerNode implements Broker, BrokerInspection {
     }
   }
 
-  // The inspection.
+  // The implementation of `BrokerInspection`.
 
   get inspection(): BrokerInspection {
     return this

@@ -3,7 +3,10 @@ import type { BrokerCounters } from './metrics.ts'
 import type { PartitionLogger } from './partition-logger.ts'
 import type { BrokerConfig } from './types.ts'
 
-/** What any component of a broker may use. It is passed whole, never spread; collaborators are passed by name. */
+/**
+ * The environment shared by all broker components. Pass it whole, never spread it, and pass collaborators separately by
+ * name.
+ */
 export interface BrokerEnv {
   readonly world: World
   readonly config: BrokerConfig

@@ -23,7 +23,7 @@ export class EventLoopLag {
     this.log = new RateLimitedLog(log, clock)
   }
 
-  /** A tick runs, and the next one is due after `intervalUs`. */
+  /** Records a tick. The next tick is due after `intervalUs`. */
   ticked(nowUs: number, intervalUs: number): void {
     const { counters } = this
     const lateUs = nowUs - this.dueUs
@@ -34,7 +34,8 @@ export class EventLoopLag {
     counters.stalledUs += lateUs
     counters.worstStallUs = Math.max(counters.worstStallUs, lateUs)
     if (lateUs >= LOGGED_STALL_US) this.log.warn('stall', { ms: Math.round(lateUs / 1000) }, 'the event loop stalled')
-    // The backlog of a long stall causes short ones, while the requests that it interrupted are still waiting.
+    // Keep a recent long stall on record instead of the short stalls caused by its backlog, because the requests that
+    // it delayed are still waiting.
     const lastUs = this.stallEndedUs - this.stallBeganUs
     if (lateUs < lastUs && nowUs - this.stallEndedUs < lastUs) return
     this.stallBeganUs = nowUs - lateUs
@@ -42,9 +43,11 @@ export class EventLoopLag {
   }
 
   /**
-   * Estimates how much of a wait for disks or followers was really a wait for the event loop, which sees their results
-   * only in its next turn. A write needs about two turns, and a timer is late by half a turn on average. A stall during
-   * the wait counts in full, even if the tick that will find it has not run yet.
+   * Estimates how much of a wait for disks or followers was actually event loop delay, since results are noticed only
+   * in the next turn.
+   *
+   * A write needs about two turns, and a timer is late by half a turn on average. A stall during the wait counts in
+   * full, even if no tick has detected it yet.
    */
   shareOf(fromUs: number, nowUs: number): number {
     const stalledUs = this.stallEndedUs - Math.max(fromUs, this.stallBeganUs)

@@ -12,14 +12,16 @@ import type { MetadataDelta } from './controller-link/metadata-delta.ts'
 
 type Kind = 'topic' | 'broker'
 
-/** How many settings are logged at most. */
 const MAX_LOGGED = 1000
 
 const MIN_ISR = 'min.insync.replicas'
 
 /**
- * Logs settings that have no effect: those in the metadata that only Kafka honours, or that are invalid, because earlier versions accepted them, and a
- * `min.insync.replicas` in the node's own file that is not the one of the cluster. Each value is logged once.
+ * Logs settings that have no effect, once per value:
+ *
+ * - dynamic settings that only Apache Kafka honours
+ * - invalid dynamic settings that earlier releases accepted
+ * - a `min.insync.replicas` in the node's file that differs from the cluster's value
  */
 export class IgnoredSettings {
   private readonly image: ClusterImage
@@ -45,7 +47,10 @@ export class IgnoredSettings {
     for (const name of topics) this.check('topic', name, this.image.configs({ kind: 'topic', name }))
   }
 
-  /** The file's value only initializes a new cluster, because all nodes must use the same value. */
+  /**
+   * Logs if the file's `min.insync.replicas` is ignored. It only initializes a new cluster, because all nodes must use
+   * the same value.
+   */
   private checkFile(): void {
     const value = this.file.get(MIN_ISR)
     const inUse = this.image.configs({ kind: 'broker', name: '' }).get(MIN_ISR)
@@ -69,13 +74,13 @@ export class IgnoredSettings {
     }
   }
 
-  /** Once for all topics, because a tool may set it for each. */
+  /** Logs a Kafka-only setting once rather than per topic, because a tool may set it on every topic. */
   private logKafkaOnly(kind: Kind, setting: string): void {
     if (this.isFirst(`${kind}/${setting}`))
       this.log.warn({ kind, setting }, `the stored ${kind} setting ${setting} has no effect in Millrace`)
   }
 
-  /** Whether nothing was logged under this key yet. Also false when enough was logged. */
+  /** Returns true the first time that a key is seen, until `MAX_LOGGED` is reached. */
   private isFirst(key: string): boolean {
     if (this.logged.has(key) || this.logged.size >= MAX_LOGGED) return false
     this.logged.add(key)

@@ -4,7 +4,7 @@ import type { PartitionMachine } from '@millrace/replication'
 import type { PartitionLog } from '@millrace/storage'
 import type { BrokerCounters, BrokerStatus } from './metrics.ts'
 
-/** The live state of a replica, for the invariants of the simulator. Must not be changed. */
+/** A read-only view of a replica's live state, for the simulator's invariant checks. */
 export interface ReplicaInspection {
   readonly topicId: Uuid
   readonly topic: string
@@ -15,20 +15,20 @@ export interface ReplicaInspection {
   readonly machine: Omit<PartitionMachine, 'step' | 'offsetsSent'>
   /** Increases with every input of the state machine: while it stays the same, nothing about the replica has changed. */
   readonly steps: number
-  /** Throws `BrokenInvariant` if the parts of the replica contradict each other. To be called between events. */
+  /** Throws `BrokenInvariant` if the replica's state is inconsistent. Call it only between events. */
   checkInvariants(): void
 }
 
-/** The live state of a broker, for the invariants of the simulator. Must not be changed. */
+/** A read-only view of a broker's live state, for the simulator's invariant checks. */
 export interface BrokerInspection {
   readonly phase: BrokerStatus['phase']
-  /** -1 before the first registration. */
+  /** The broker epoch, or -1 before the first registration. */
   readonly brokerEpoch: number
   /** The image contains the current registration of this broker. */
   readonly applied: boolean
   readonly image: ClusterImage
-  /** `replicaSteps` increases with everything that happens to any replica. */
+  /** The broker's counters. `replicaSteps` increases whenever any replica changes. */
   readonly counters: Readonly<BrokerCounters>
-  /** The replicas in service, without those in quarantine or being created. */
+  /** The replicas in service, excluding those that are quarantined or being created. */
   replicas(): Iterable<ReplicaInspection>
 }

@@ -14,11 +14,11 @@ import type { ReplicaSet } from './replicas/replica-set.ts'
 import type { ReplicationStreams } from './replication/replication-streams.ts'
 import type { Turn } from './turn.ts'
 
-/** If a quorum is left, it elects a new controller well within this time. */
+/** How long a controlled shutdown waits without a controller. A surviving quorum elects one well within this time. */
 const WITHOUT_CONTROLLER_US = 4_000_000
 const CONTROLLER_CHECK_US = 250_000
 
-/** The broker starts to serve after this time even if it could not create all logs, because a disk may be full. */
+/** The broker starts serving after this time even if some logs could not be created, for example on a full disk. */
 const LOG_CREATION_US = 10_000_000
 
 interface LifecycleDeps {
@@ -110,13 +110,14 @@ export class Lifecycle {
     membership.pauseDetector.mayServe()
     this.checkStarted()
     disks.clockCheckpoints.tick()
-    // While the broker is fenced, elections may follow from its registration as an older copy.
+    // Do not advance the generations while fenced. If a directory was found to be a restored copy, elections may still
+    // depend on that.
     if (this.phase === 'running' && !membership.fenced) disks.generations.tick()
   }
 
   /**
-   * The broker may lead once its first logs are created, and the controller has removed quarantined replicas from ISR and ELR. So a replica
-   * without a log leads only if the controller knows that it has none.
+   * Completes startup once the initial logs are created and the controller has removed quarantined replicas from the
+   * ISR and ELR. This ensures that the controller never unknowingly elects a replica that has lost its log.
    */
   private checkStarted(): void {
     const { membership, replicaSet, disks } = this.deps
@@ -147,7 +148,8 @@ export class Lifecycle {
     if (this.phase !== 'running' || !membership.applied) return this.finish()
     this.phase = 'draining'
     world.log.info({}, 'controlled shutdown: moving leaderships to other brokers')
-    // The controller may agree at once, and must know the last stamps by then: the heartbeat that asks for the shutdown reports them.
+    // Write the final directory generations first, so that the shutdown heartbeat reports them. The controller may
+    // approve the shutdown immediately.
     disks.generations.end(() => {
       if (this.phase === 'draining') membership.requestShutdown()
     })

@@ -8,28 +8,30 @@ import type { TieringStatus } from './tiering/status.ts'
 export interface BrokerCounters {
   producedBytes: number
   producedBatches: number
-  /** Writes to the logs of leaders. One write has all batches that a partition got in a turn. */
+  /**
+   * The number of log writes as leader. One write covers all batches that a partition received in an event loop turn.
+   */
   leaderAppends: number
   followerAppends: number
   followerBytes: number
   /** Bytes of uncommitted batches that were sent to followers from the tail cache. */
   tailBytes: number
-  /** Bytes sent to followers that were committed already, or read from disk. */
+  /** Catch-up bytes sent to followers: batches that were already committed or had to be read from disk. */
   catchUpBytes: number
-  /** The part of both that was sent to throttled replicas. */
+  /** The part of `tailBytes` and `catchUpBytes` that was sent to throttled replicas. */
   throttledBytes: number
   fetchedBytes: number
-  /** Group commits in all directories. */
+  /** The number of batched disk syncs (group commits) across all log directories. */
   syncRounds: number
   leaderFrames: number
   followerFrames: number
   refusedAppends: number
-  /** Inputs of the state machines of all replicas, and replica shutdowns. */
+  /** The total number of state machine inputs and shutdowns across all replicas. */
   replicaSteps: number
   isrChanges: number
   truncations: number
   quarantines: number
-  /** Stalls of the event loop: their number, the longest one, and their sum. */
+  /** Event loop stalls: their count, the longest duration and the total duration. */
   stalls: number
   worstStallUs: number
   stalledUs: number
@@ -63,16 +65,20 @@ export function brokerCounters(): BrokerCounters {
 /** One of the broker's log directories. */
 export interface DirectoryStatus {
   readonly path: string
-  /** `full`: no records are appended until space is free. `stalled`: the same until the disk responds again. `offline`: the directory failed, and is not used before the next start. */
+  /**
+   * - `full`: appends are rejected until space is freed.
+   * - `stalled`: appends are rejected until the disk responds again.
+   * - `offline`: the directory has failed, and is not used until the next restart.
+   */
   readonly state: 'online' | 'full' | 'stalled' | 'offline'
   /** The space that the disk has left; null while the directory is offline. */
   readonly freeBytes: number | null
-  /** How much must be free so that a full directory accepts records again. */
+  /** The free space that a full directory needs before it accepts records again. */
   readonly neededBytes: number
   /** The size of the disk. */
   readonly totalBytes: number | null
   readonly compaction: CompactionCounts
-  /** Null without a journal. */
+  /** The number of journal writes, or null if the directory has no journal. */
   readonly journalWrites: number | null
 }
 
@@ -81,7 +87,7 @@ export interface BrokerStatus {
   readonly phase: 'new' | 'opening' | 'starting' | 'running' | 'draining' | 'stopped'
   /** Whether the broker serves clients: it is registered, and its process was not just paused. */
   readonly serving: boolean
-  /** -1 before the first registration. */
+  /** The broker epoch, or -1 before the first registration. */
   readonly brokerEpoch: number
   /** The active controller's node id, or -1 while there is no session. */
   readonly controllerId: number
@@ -105,11 +111,11 @@ export interface BrokerStatus {
   /** Partitions of the whole cluster that have no leader. */
   readonly leaderlessPartitions: number
   readonly directories: readonly DirectoryStatus[]
-  /** Produces with acks=all that wait for the high watermark. */
+  /** The number of acks=all produce requests that are waiting for the high watermark. */
   readonly waitingProduces: number
   readonly streams: { readonly toLeaders: number; readonly ofFollowers: number; readonly inFlightBytes: number }
   readonly share: ShareStatus
-  /** Null without `remote.log.storage.url`. */
+  /** The tiered storage status, or null if `remote.log.storage.url` is not set. */
   readonly tiering: TieringStatus | null
   readonly counters: Readonly<BrokerCounters>
 }

@@ -2,25 +2,25 @@ import type { LogFields, Logger } from '@millrace/base'
 
 type Level = 'info' | 'warn' | 'error'
 
-/** How many lines one kind of event may have in one turn. */
+/** The maximum number of log lines for one kind of event in one event loop turn. */
 const MAX_LINES = 10
 
 /**
- * Logs events of single partitions. If a broker fails or starts, thousands of partitions have the same event in one turn: the first ones are
- * logged, the others are counted in one line.
+ * Logs per-partition events without flooding the log. When a broker fails or starts, thousands of partitions have the
+ * same event at once. The first few are logged, and the rest are summarized in one line.
  */
 export class PartitionLogger {
   private readonly log: Logger
   private readonly schedule: () => void
   private readonly logged = new Map<string, { readonly level: Level; count: number }>()
 
-  /** `schedule` has `flush` called at the end of the turn. */
+  /** `schedule` must arrange for `flush` to be called at the end of the event loop turn. */
   constructor(log: Logger, schedule: () => void) {
     this.log = log
     this.schedule = schedule
   }
 
-  /** `kind` groups events whose messages differ. */
+  /** Logs an event. Events with the same `kind` share a line limit, even if their messages differ. */
   info(fields: LogFields, event: string, kind = event): void {
     this.write('info', fields, { event, kind })
   }
@@ -33,7 +33,7 @@ export class PartitionLogger {
     this.write('error', fields, { event, kind })
   }
 
-  /** End of the turn. */
+  /** Logs the counts of suppressed events. Called at the end of the event loop turn. */
   flush(): void {
     if (this.logged.size === 0) return
     for (const [kind, { level, count }] of this.logged)

@@ -17,9 +17,9 @@ const LEADERLESS_CHECK_US = 5_000_000
 const TRANSACTIONS_CHECK_US = 5_000_000
 /** The maximum interval of retention checks while a disk is full. */
 const RETENTION_WHEN_FULL_US = 30_000_000
-/** Looking for logs to compact visits every log. */
+/** The compaction check has a minimum interval, because it visits every log. */
 const MIN_COMPACTION_INTERVAL_MS = 100
-/** A longer compaction interval is read again after this time, because it may have been shortened. */
+/** During a long compaction interval, the setting is re-read this often in case it has been shortened. */
 const COMPACTION_RECHECK_US = 15_000_000
 const TICKS_PER_DISK_CHECK = 10
 
@@ -33,9 +33,9 @@ interface PeriodicTasksDeps {
 }
 
 export interface TickEvents {
-  /** After the replicas had their tick. */
+  /** Called on every tick, after the replicas have been ticked. */
   ticked(): void
-  /** At every tenth tick, before `ticked`. */
+  /** Called on every tenth tick, before `ticked`. */
   tenthTick(): void
 }
 
@@ -46,7 +46,9 @@ export class PeriodicTasks {
   private readonly timers = new Map<string, Timer>()
   private readonly leaderless = new LeaderlessReport()
   private readonly longTransactions: LongTransactions
-  /** A producer's age must never jump, not even when a step of the clock is accepted. */
+  /**
+   * The clock for producer expiry. A producer's age must never jump, even when the broker accepts a wall clock change.
+   */
   private producerTime: SteadyTime | null = null
   private ticks = 0
 
@@ -122,7 +124,7 @@ export class PeriodicTasks {
       yield replica.applyRetention(clock.earliestMs(), clock.timestampCorrection())
   }
 
-  /** Does one step in each turn. A pass that is still in progress when the next one is due continues instead. */
+  /** Runs a pass, one step per event loop turn. Does nothing if the previous pass with this name is still running. */
   private runPass(name: string, steps: Steps): void {
     if (this.timers.has(name)) return
     const step = (): void => {
@@ -148,7 +150,10 @@ export class PeriodicTasks {
     }
   }
 
-  /** Logs partitions without a leader that have a replica here. The node of the active controller logs those of the whole cluster instead. */
+  /**
+   * Logs the leaderless partitions that have a replica here. On the active controller's node, the whole cluster's
+   * leaderless partitions are logged instead.
+   */
   private *logLeaderless(): Steps {
     const { config, world } = this.env
     const { membership } = this.deps

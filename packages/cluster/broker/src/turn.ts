@@ -2,8 +2,8 @@ import type { Timers } from '@millrace/base'
 import { AppendResponses } from './replicas/produce-queue.ts'
 
 /**
- * Batches the work of one turn of the event loop. Requests and messages that arrive in a turn only add work. At its end the stages run in
- * order, each for all the work that was added: write, send, respond. If a stage adds work for an earlier one, that runs in another turn.
+ * Batches the work of one event loop turn. Incoming requests and messages only queue work. At the end of the turn, the
+ * stages process it in order: write, send, respond. Work that a stage adds for an earlier stage runs in the next turn.
  */
 export class Turn {
   /** Schedules a run of the stages at the end of this turn. */
@@ -78,7 +78,10 @@ export class PendingReplicas {
     else this.delayed.add(appends)
   }
 
-  /** A disk has caught up. Replicas that have just written come last, or they would take all the room every time. */
+  /**
+   * Resumes delayed writes once a disk has caught up. Replicas that wrote recently go last, so that they cannot starve
+   * the others.
+   */
   resume(): void {
     const waiting = new Set([...this.delayed, ...this.served])
     this.delayed.clear()
@@ -98,7 +101,7 @@ export class PendingReplicas {
     this.schedule()
   }
 
-  /** Writes the batches of this turn, as far as their logs admit them. */
+  /** Writes as many of this turn's batches as their logs accept. */
   write(): void {
     const { replicated, produced } = this
     if (replicated.length + produced.length === 0) return

@@ -16,15 +16,21 @@ import type { RemoteSizes } from './tiering/status.ts'
 /** The configuration of a broker. Values are validated already; times are in milliseconds. */
 export interface BrokerConfig {
   readonly nodeId: number
-  /** From the `meta.properties` of the log directories; null before the node has joined a cluster. Controllers of another cluster are rejected. */
+  /**
+   * The cluster ID from `meta.properties`, or null if the node has not joined a cluster yet. Controllers with a
+   * different ID are rejected.
+   */
   readonly clusterId: Uuid | null
-  /** Called once if `clusterId` is null, when the registration has returned it. The caller writes it into `meta.properties`. */
+  /**
+   * If `clusterId` is null, called once with the ID that registration returned. The caller writes it to
+   * `meta.properties`.
+   */
   readonly clusterIdLearned: (id: Uuid) => void
   readonly rack: string | null
   readonly incarnationId: Uuid
   /** The listeners for clients. */
   readonly listeners: readonly BrokerListenerConfig[]
-  /** The address for other nodes. */
+  /** The address at which other nodes reach this broker. */
   readonly peerAddress: Address
   /** The address of this node's HTTP endpoint, if it has one. Other nodes refer to it in their responses. */
   readonly httpAddress?: Address | null
@@ -45,9 +51,9 @@ export interface BrokerConfig {
 
 export interface BrokerLogDirectory {
   readonly path: string
-  /** Sixteen zero bytes if it could not be read. */
+  /** The directory's ID, or all zeros if it could not be read. */
   readonly directoryId: Uuid
-  /** Why the directory can't be used. Then its replicas are offline. */
+  /** Why the directory cannot be used. If set, its replicas are offline. */
   readonly failure?: IoError | null
 }
 
@@ -65,19 +71,22 @@ export interface ReadLimits {
   readonly maxBytes: number
   /** The leader epoch that the client expects; -1 skips the check. */
   readonly currentLeaderEpoch: number
-  /** The leader epoch of the last record that the client has. If given, the client learns where its records diverge from this log. -1: unknown. */
+  /**
+   * The leader epoch of the client's last record, or -1 if unknown. It is used to tell the client where it diverges
+   * from this log.
+   */
   readonly lastFetchedEpoch?: number
-  /** 0 read uncommitted, 1 read committed. */
+  /** The isolation level: 0 for `read_uncommitted`, 1 for `read_committed`. */
   readonly isolation: 0 | 1
   /** If false, followers serve reads too, below their own high watermark. */
   readonly leaderOnly?: boolean
-  /** The client has named its rack, so it follows `preferredReplica`. */
+  /** Whether the client sent its rack, which means that it honours `preferredReplica`. */
   readonly hasRack?: boolean
   /** Chooses a follower that the client should read from instead. */
   readonly selector?: ReplicaSelector | null
-  /** The memory into which records are read; new memory by default. */
+  /** The allocator for read buffers. By default, each read allocates a new buffer. */
   readonly memory?: ReadMemory
-  /** The caller of `fetchState` does not want to read: nothing is downloaded, and `availableBytes` is 0. */
+  /** Set if the caller of `fetchState` needs only the offsets. Nothing is downloaded, and `availableBytes` is 0. */
   readonly offsetsOnly?: boolean
 }
 
@@ -89,14 +98,14 @@ export interface ReplicaSlice extends LogSlice {
   readonly isPending?: boolean
 }
 
-/** The offsets that the timestamps -4, -5 and -6 of ListOffsets ask for. */
+/** The special offsets that ListOffsets requests with the timestamps -4, -5 and -6. */
 export type TierBoundary = 'earliestLocal' | 'latestTiered' | 'earliestPendingUpload'
 
 /** The constraints of an offset lookup. */
 export interface OffsetLimits {
   /** The leader epoch that the client expects; -1 skips the check. */
   readonly currentLeaderEpoch: number
-  /** 0 read uncommitted, 1 read committed. */
+  /** The isolation level: 0 for `read_uncommitted`, 1 for `read_committed`. */
   readonly isolation: 0 | 1
 }
 
@@ -116,7 +125,7 @@ export interface EpochEndResult {
 /** A follower in the ISR, as its leader knows it. */
 export interface InSyncFollower {
   readonly brokerId: number
-  /** The offset up to which it has acknowledged records; -1 if unknown. */
+  /** The offset up to which the follower has acknowledged records, or -1 if unknown. */
   readonly durableEnd: number
   readonly logStart: number
 }
@@ -127,15 +136,17 @@ export interface ReplicaSelector {
   choose(followers: readonly InSyncFollower[]): number
 }
 
-/** What a consumer can read from an offset on. The other fields are valid only if `error` is 0. */
+/** Describes what a consumer can fetch at an offset. The other fields are valid only if `error` is NONE. */
 export interface FetchState {
   readonly error: ErrorCode
   readonly highWatermark: number
   readonly lastStableOffset: number
   readonly logStart: number
-  /** An estimate of the bytes that can be read from the offset on. 0 only if there are none, or while they are being downloaded. */
+  /**
+   * The estimated number of readable bytes. It is 0 only if there are no records or they are still being downloaded.
+   */
   readonly availableBytes: number
-  /** Where the client's records diverge from this log. Then `availableBytes` is 0. */
+  /** Where the client's records diverge from this log. If set, `availableBytes` is 0. */
   readonly diverging: EpochEnd | null
   /** The in-sync replica to fetch from instead, or -1. If there is one, `availableBytes` is 0. */
   readonly preferredReplica: number
@@ -144,8 +155,8 @@ export interface FetchState {
 }
 
 /**
- * A partition replica on this broker, as the handlers of Kafka's protocol see it. Errors are Kafka's error codes. Each method checks that the
- * broker may serve, and that leader and leader epoch are as expected.
+ * A partition replica, as exposed to the Kafka API handlers. Each method checks that the broker is serving and that the
+ * leader and leader epoch match, and reports failures as Kafka error codes.
  */
 export interface Replica {
   readonly topicId: Uuid
@@ -154,15 +165,21 @@ export interface Replica {
   readonly produced: ProducedBatches
   readonly transactions: ReplicaTransactions
   readonly copied: CopiedLog & LoadedLog
-  /** While it stays the same, so does `fetchState` for a reader that has read everything. Unique among the replicas of the broker. Null: unknown. */
+  /**
+   * A version number that changes whenever `fetchState` may change for a caught-up reader. It is unique across the
+   * broker's replicas, and null if unknown.
+   */
   readonly revision: number | null
   fetchState(offset: number, limits: ReadLimits): FetchState
   /** Reads complete batches that the client may read, like `PartitionLog.read`. Call `fetchState` first. */
   read(offset: number, limits: ReadLimits, done: Done<ReplicaSlice>): ReplicaSlice | null
-  /** OFFSET_NOT_AVAILABLE while a new leader doesn't know what is committed. Handlers translate it for old request versions. */
+  /**
+   * Returns the latest offset, or OFFSET_NOT_AVAILABLE while a new leader does not know its high watermark. Handlers
+   * translate that error for old request versions.
+   */
   latestOffset(currentLeaderEpoch: number, isolation: 0 | 1): OffsetResult
   earliestOffset(currentLeaderEpoch: number): OffsetResult
-  /** The offset is -1 if the partition has no such boundary. */
+  /** Returns the offset of a tier boundary, or -1 if the partition has no such boundary. */
   tierOffset(boundary: TierBoundary, currentLeaderEpoch: number): OffsetResult
   /** Finds the first record with this timestamp or a later one; null if there is none that the client may read. */
   offsetForTimestamp(
@@ -171,38 +188,49 @@ export interface Replica {
     done: (error: ErrorCode, hit: TimestampHit | null) => void,
   ): void
   maxTimestamp(limits: OffsetLimits, done: (error: ErrorCode, hit: TimestampHit | null) => void): void
-  /** For OffsetForLeaderEpoch. `epoch` and `endOffset` are -1 if the epoch is unknown. Calls `done` at once, unless the epoch ends in the remote tier. */
+  /**
+   * Handles OffsetForLeaderEpoch. `epoch` and `endOffset` are -1 for an unknown epoch. Calls `done` synchronously,
+   * unless the epoch ends in the remote tier.
+   */
   epochEnd(epoch: number, currentLeaderEpoch: number, done: (result: EpochEndResult) => void): void
-  /** For DeleteRecords; an offset of -1 is the high watermark. Calls `done` when every in-sync replica has moved its log start. The caller handles the timeout, and cancels what is returned. */
+  /**
+   * Handles DeleteRecords, where offset -1 means the high watermark. Calls `done` once every in-sync replica has
+   * advanced its log start. On timeout, the caller must cancel the returned timer.
+   */
   deleteRecords(offset: number, done: (error: ErrorCode, lowWatermark: number) => void): Timer
   /** The idempotent producers that the leader knows; an error if this replica doesn't lead. */
   activeProducers(): Iterable<ProducerView> | ErrorCode
   /** Calls `moved` at the end of each turn in which the high watermark, the log start or the leadership changed, or a download ended. Returns a function that unsubscribes. */
   watch(moved: () => void): () => void
   readonly sizeBytes: number
-  /** Log end minus watermark, for DescribeLogDirs. */
+  /** The log end offset minus the high watermark, for DescribeLogDirs. */
   readonly lag: number
 }
 
 /** The batches that clients and coordinators write to a leader. */
 export interface ProducedBatches {
-  /** Whether batches wait for their write. Otherwise the replica keeps no view of any batch that `append` was given. */
+  /**
+   * Whether any batches are waiting to be written. If not, the replica holds no reference to the memory passed to
+   * `append`.
+   */
   readonly hasStaged: boolean
   /**
-   * Appends one valid batch at the end of this turn, together with others of the partition. The batch may be changed and kept. acks=1 is
-   * acknowledged after the write, acks=all (-1) when the high watermark passes the batch; acks=0 gets only errors. A batch that an idempotent
-   * producer retries is not written again and gets the same response; one with a gap in the sequence numbers is rejected. The callback runs
-   * once, and never during this call. `origin` selects the rules for sequence numbers.
+   * Appends a validated batch at the end of this event loop turn. The replica may modify and retain the batch. The
+   * callback runs once, asynchronously: after the write for acks=1, after the commit for acks=all (-1), and only on
+   * errors for acks=0.
+   *
+   * An idempotent producer's retry gets the original response and is not written again. A batch with a sequence gap is
+   * rejected. `origin` selects the rules for sequence numbers.
    */
   append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback, origin?: BatchOrigin): void
   /**
-   * Whether appended batches wait in memory because the disk does not keep up. Then `done` is called when they were written or rejected. A
-   * client with acks=0 gets no responses that could apply backpressure, so nothing more should be read from it until then.
+   * Returns true if batches are waiting for an overloaded disk, and then calls `done` once they are written or
+   * rejected. Use it to stop reading from an acks=0 client, which has no other backpressure.
    */
   awaitDrain(done: () => void): boolean
 }
 
-/** What a leader mirrors from another cluster. */
+/** The interface through which a leader mirrors a partition from another cluster. */
 export interface CopiedLog {
   /** The source topic, or null for a regular topic. Clients cannot write to a mirror topic. */
   readonly source: MirrorSource | null
@@ -210,33 +238,45 @@ export interface CopiedLog {
   readonly endOffset: number
   /** Whether the topic's cleanup policy includes compaction. A mirror topic is not compacted before its promotion, but its source is. */
   readonly isCompacted: boolean
-  /** For how long that compaction keeps tombstones. */
+  /** How long compaction keeps tombstones (`delete.retention.ms`). */
   readonly deleteRetentionMs: number
-  /** The wall time at which the log last got batches, also if that was before the start of the broker. */
+  /** The wall-clock time of the last append, even if that was before the broker started. */
   readonly writtenMs: number
-  /** The producers with an open transaction, the oldest one first. */
+  /** Returns the producers with an open transaction, oldest transaction first. */
   openTransactions(): readonly ProducerView[]
   /**
-   * Appends batches that continue the log, and preserves their offsets. REQUEST_TIMED_OUT means that the disk does not keep up, POLICY_VIOLATION that this is not a
-   * mirror topic, and OFFSET_OUT_OF_RANGE that the batches do not continue the log.
+   * Appends batches with their original offsets. Errors:
+   *
+   * - REQUEST_TIMED_OUT: the disk is overloaded.
+   * - POLICY_VIOLATION: this is not a mirror topic.
+   * - OFFSET_OUT_OF_RANGE: the batches do not continue the log.
    */
   append(batches: readonly Uint8Array[]): ErrorCode
 }
 
-/** What a leader loads from a restore point. */
+/** The interface through which a leader loads its log from a restore point. */
 export interface LoadedLog {
-  /** Meanwhile nothing else writes to the log. */
+  /** Whether the log is being restored, which blocks all other writes. */
   readonly isLoading: boolean
   readonly closure: TopicClosure | null
-  /** The high watermark, also of a closed topic. It is -1 while a new leader does not know it, and null on a follower. */
+  /**
+   * The high watermark, even while the topic is closed to clients. It is -1 while a new leader does not know it, and
+   * null on a follower.
+   */
   readonly committedEnd: number | null
-  /** Like `CopiedLog.append`, but the batches also keep their leader epochs. CORRUPT_MESSAGE: they are damaged, or do not continue the log. */
+  /**
+   * Like `CopiedLog.append`, but also preserves leader epochs. Returns CORRUPT_MESSAGE if the batches are damaged or do
+   * not continue the log.
+   */
   load(batches: readonly Uint8Array[]): ErrorCode
   /** Whether the log has neither batches nor producer state. */
   readonly isBlank: boolean
-  /** Gives a blank log and its followers the producer state below it. Returns false unless it leads and is loading. */
+  /**
+   * Installs the producer state of earlier records in an empty log and on its followers. Returns false unless this
+   * replica leads and is being restored.
+   */
   inheritProducers(state: Uint8Array): boolean
-  /** Whether that state is on disk, and all in-sync followers have acknowledged the sessions that brought it. */
+  /** Whether the inherited producer state is on disk and all in-sync followers have acknowledged it. */
   readonly isStateReplicated: boolean
 }
 
@@ -255,7 +295,7 @@ export interface Replicas {
     readonly error: ErrorCode
     readonly isCordoned: boolean
     readonly replicas: readonly Replica[]
-    /** The replicas that belong here and are out of service, for example while they are created or switch directories. */
+    /** The directory's replicas that are out of service, for example while being created or moved. */
     readonly inactive: readonly StoredReplica[]
   }[]
 }
@@ -263,19 +303,22 @@ export interface Replicas {
 /** A replica as DescribeLogDirs lists it. */
 export type StoredReplica = Pick<Replica, 'topic' | 'partition' | 'sizeBytes' | 'lag'>
 
-/** The log directory in which this broker's replica of a partition should be. */
+/** A request to place this broker's replica of a partition in a given log directory. */
 export interface LogDirTarget {
   readonly topic: string
   readonly partition: number
   readonly path: string
 }
 
-/** The copy of a replica in the directory to which it is moving. Its lag is estimated from the sizes. */
+/** The partial copy of a replica in the directory that it is moving to. Its lag is estimated from the two sizes. */
 export type FutureReplica = StoredReplica & LogDirTarget
 
 /** Moves of replicas between the log directories of this broker. */
 export interface LogDirMoves {
-  /** Calls `done`, possibly at once, with Kafka's error code for each target. Accepted moves survive a restart. */
+  /**
+   * Requests the moves, and calls `done` (possibly synchronously) with an error code for each. Accepted moves survive a
+   * restart.
+   */
   alter(targets: readonly LogDirTarget[], done: (errors: readonly ErrorCode[]) => void): void
   futureReplicas(): readonly FutureReplica[]
 }
@@ -288,8 +331,8 @@ export interface ControllerLink {
    */
   forward(request: ForwardRequest, done: (error: ErrorCode, body: Uint8Array | null) => void): void
   /**
-   * Requests `count` producer ids from `first` on, which no other broker gets. The error is COORDINATOR_LOAD_IN_PROGRESS if no controller
-   * responds: the caller has to retry.
+   * Requests a unique block of `count` producer IDs that starts at `first`. If no controller responds, the error is
+   * COORDINATOR_LOAD_IN_PROGRESS and the caller must retry.
    */
   allocateProducerIds(done: (error: ErrorCode, first: number, count: number) => void): void
   /** The active controller's node id, or -1. */
@@ -307,7 +350,10 @@ export interface ForwardRequest {
   readonly timeoutMs: number
 }
 
-/** A request to the coordinator of a group. Either `completed` or `failed` is called once, possibly at once; neither after it was cancelled. */
+/**
+ * A request to a group coordinator. Unless it is cancelled, exactly one of `completed` and `failed` is called, possibly
+ * synchronously.
+ */
 export interface GroupCall<R> {
   readonly groupId: string
   /** Waits some seconds while the coordinator loads its groups, instead of failing at once. */
@@ -316,7 +362,7 @@ export interface GroupCall<R> {
   readonly retainedBytes?: number
   request(reply: Reply<R>): GroupRequest
   completed(response: R): void
-  /** COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR or UNKNOWN_SERVER_ERROR. */
+  /** Called with COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR or UNKNOWN_SERVER_ERROR. */
   failed(error: ErrorCode): void
 }
 
@@ -327,22 +373,27 @@ export type ListedGroups = readonly {
   readonly type: string
 }[]
 
-/** The groups that this broker coordinates, as the handlers of Kafka's protocol see them. */
+/** The groups that this broker coordinates, as exposed to the Kafka API handlers. */
 export interface Groups {
   /** Sends a request to the coordinator, if that is this broker. The returned function cancels the request. */
   submit<R>(call: GroupCall<R>): () => void
   /**
-   * The same for offsets in the transaction of a producer, once its coordinator has confirmed that the group's partition belongs to it. `failed` may also get
-   * the error of that coordinator.
+   * Like `submit`, for transactional offset commits. It first verifies that the group's offsets partition is part of
+   * the transaction, so `failed` may also receive a transaction coordinator error.
    */
   submitInTransaction<R>(call: GroupCall<R>, producer: ProducerIdentity, transaction: ProducedTransaction): () => void
-  /** The number of the partition of `__consumer_offsets` that stores the group, which is known before the topic exists. */
+  /** Returns the `__consumer_offsets` partition number of a group. This works even before the topic exists. */
   partitionOf(groupId: string): number
-  /** The partition whose leader coordinates the group. Null if `__consumer_offsets` doesn't exist; then it is being created. */
+  /**
+   * Returns the partition whose leader coordinates the group. If `__consumer_offsets` does not exist, starts creating
+   * it and returns null.
+   */
   coordinatorPartition(groupId: string): PartitionImage | null
-  /** Whether this broker is just beginning to coordinate the group, or any group for null. */
+  /**
+   * Whether this broker has only just become the coordinator of this group, or of any group if the argument is null.
+   */
   isStarting(groupId: string | null): boolean
-  /** Has `__share_group_state` created unless it exists, and returns whether it does. */
+  /** Returns whether `__share_group_state` exists, and starts creating it if not. */
   prepareShareState(): boolean
   /** The groups of this broker with these states and types; COORDINATOR_LOAD_IN_PROGRESS while any partition is being loaded. */
   list(states: readonly string[], types: readonly string[]): ListedGroups | ErrorCode
@@ -351,19 +402,19 @@ export interface Groups {
    * COORDINATOR_LOAD_IN_PROGRESS or COORDINATOR_NOT_AVAILABLE while no broker can serve it.
    */
   view(groupId: string): GroupView | ErrorCode
-  /** The live state of all groups, for metrics, without partitions that are being loaded. */
+  /** Returns the live state of all groups, for metrics. Skips partitions that are still loading. */
   views(): Iterable<GroupView>
 }
 
 /** The measurements of the event loop and the disks, which explain slow requests. */
 export interface BrokerLoad {
-  /** Estimates how much of a wait that ends now was caused by the lag of the event loop. */
+  /** Estimates how much of a wait was caused by event loop lag. */
   readonly lag: { shareOf(fromUs: number, nowUs: number): number }
   readonly counters: { readonly stalls: number; readonly stalledUs: number }
   readonly disks: readonly { readonly path: string; readonly fsyncs: Histogram }[]
 }
 
-/** The components of a broker that the handlers of Kafka's protocol use. */
+/** The broker components that the Kafka API handlers use. */
 export interface BrokerContext {
   readonly world: World
   readonly config: BrokerConfig
@@ -379,7 +430,7 @@ export interface BrokerContext {
   readonly producerIds: ProducerIdBlocks
   readonly failures: BrokerFailures
   readonly load: BrokerLoad
-  /** Null unless the replica's topic is tiered. */
+  /** Returns the sizes of a replica's remote tier, or null if its topic is not tiered. */
   remoteSizes(replica: Replica): RemoteSizes | null
 }
 

@@ -3,7 +3,10 @@ import type { AppendProgress } from '../src/index.ts'
 import { batchOf } from './cluster.ts'
 import { VirtualPartition } from './virtual-partition.ts'
 
-/** Appends to broker 1, and returns the progress with the milliseconds until the disk and the response. */
+/**
+ * Appends to broker 1. Returns the progress object, and the milliseconds until the batch was on disk and until the
+ * response.
+ */
 async function append({ cluster }: VirtualPartition) {
   const progress: AppendProgress = { verifiedUs: 0, unstored: 0, storedUs: 0, lastFollower: -1 }
   const { clock } = cluster.broker(1).context.world

@@ -22,7 +22,9 @@ function removeDirectory(broker: TestBroker): Promise<void> {
   return new Promise((resolve) => broker.disk.remove('/data/t-0', () => resolve()))
 }
 
-/** The directory of `u` gets the topic id of `t`, whose own directory is lost, as after a write to the wrong place. */
+/**
+ * Simulates a misdirected write: the directory of `u` receives the topic ID of `t`, and the directory of `t` is lost.
+ */
 function giveIdAway({ disk }: TestBroker): Promise<void> {
   return new Promise((resolve, reject) => {
     readSmallFile(disk, '/data/t-0/partition.metadata', (unread, id) => {
@@ -42,7 +44,8 @@ function giveIdAway({ disk }: TestBroker): Promise<void> {
 describe('a partition whose brokers all restarted before one of them had created its log', () => {
   it('gets a leader when all brokers are back, one after another', async () => {
     await using cluster = await unmade('blank-one-by-one')
-    // The first one creates a log and follows a leader that is down. The others find that they were relied on, and have no log.
+    // Broker 1 creates a log and follows a leader that is down. The other brokers find that they should have a log but
+    // do not.
     for (const id of [1, 2]) await cluster.broker(id).start()
     await sleep(100)
     const { leader, elr, directories } = cluster.controller.partition('t')
@@ -75,7 +78,7 @@ describe('a partition whose brokers all restarted before one of them had created
     )
     await sleep(100)
     expect(cluster.controller.partition('t')).toMatchObject(waiting)
-    // The controller remembers their reports.
+    // The controller remembers the reports of empty replicas when these brokers restart.
     for (const id of [1, 2]) cluster.broker(id).kill()
     for (const id of [1, 2]) await cluster.broker(id).start()
     expect(cluster.controller.partition('t')).toMatchObject(waiting)
@@ -115,7 +118,7 @@ describe('a partition with records', () => {
     expect(cluster.controller.partition('t').directories[2]).not.toBe(UNASSIGNED)
     await cluster.broker(3).start()
     await sleep(100)
-    // It was the first to leave the ISR, so only an unclean election can make it the leader.
+    // The only replica with records left the ISR first, so only an unclean election can make it the leader.
     expect(cluster.controller.partition('t').leader).toBe(-1)
     const partitions = [{ topic: 't', partition: 0 }]
     cluster.controller.decide({ kind: 'electLeaders', election: 'unclean', partitions })
@@ -171,7 +174,7 @@ it('a directory with the topic id of another topic is not used', async () => {
   await broker.stop()
   await giveIdAway(broker)
   await broker.start()
-  // The new log of the other topic is created after the old directory of that name was moved.
+  // Topic `u` gets a new log once its old directory has been moved aside.
   for (const topic of ['t', 'u']) await cluster.isr(topic, [1, 2, 3])
   cluster.broker(1).kill()
   cluster.controller.fence(1)
@@ -179,7 +182,7 @@ it('a directory with the topic id of another topic is not used', async () => {
     await eventually(() => expect([2, 3]).toContain(cluster.controller.partition(topic).leader))
     await eventually(async () => expect(await cluster.leader(topic).read(topic)).toEqual([`of ${topic}`]))
   }
-  // Only that broker's replica can be read now.
+  // Kill the remaining broker too, so that reads must come from broker 2's replica.
   cluster.broker(3).kill()
   cluster.controller.fence(3)
   await eventually(() => expect(cluster.controller.partition('t').leader).toBe(2))

@@ -1,6 +1,6 @@
 import type { BrokerConfig } from '../src/index.ts'
 
-/** The configuration of a broker in a test, which is named `b1` and so on. */
+/** Returns the configuration of a test broker. The hosts are named `b1`, `b2` and so on. */
 export function brokerConfig(nodeId: number, more: Partial<BrokerConfig> = {}): BrokerConfig {
   return {
     nodeId,

@@ -26,8 +26,8 @@ export const SETTINGS = {
 }
 
 /**
- * Brokers that notice a pause of a second, or a controller that is silent for as long. Others do not, because on a busy machine every process
- * stands still for a moment.
+ * Settings with which a broker notices a one-second pause or controller silence. They are not the default in tests,
+ * because any process can stall briefly on a busy machine.
  */
 export const ATTENTIVE = { sessionTimeoutMs: SETTINGS.sessionTimeoutMs }
 
@@ -257,7 +257,7 @@ export class Cluster implements AsyncDisposable {
     return id
   }
 
-  /** Deletes a topic of broker 1 and creates it again while the broker is busy with its log, and then lets that go on. */
+  /** Deletes and recreates a topic while broker 1's disk operations on its log are held, and then releases them. */
   async createAgain(topic: string, held: (() => void)[]): Promise<void> {
     const { running, faults } = this.broker(1)
     await eventually(() => {
@@ -280,8 +280,8 @@ export class Cluster implements AsyncDisposable {
   }
 
   /**
-   * Connects broker 1 with broker 2, which leads `t` now, so that it truncates the record that only it has. From then on it writes nothing to its disk. Returns a
-   * function that lets it write again.
+   * Makes broker 2 the leader of `t` and reconnects broker 1, which truncates its divergent record. Broker 1's disk
+   * writes are held until the returned function is called.
    */
   async truncateHeld(): Promise<() => void> {
     const { faults } = this.broker(1)
@@ -320,7 +320,10 @@ export function bigBatch(bytes: number): Uint8Array {
 
 export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
-/** Repeats `attempt` until it doesn't throw. Counts attempts, not time, because a busy machine makes fewer of them. */
+/**
+ * Retries `attempt` until it stops throwing. The limit counts attempts rather than elapsed time, so that a busy machine
+ * gets just as many.
+ */
 export async function eventually<T>(attempt: () => T | Promise<T>, withinMs = 8_000): Promise<T> {
   for (let left = withinMs / 5; ; left--) {
     try {

@@ -9,10 +9,10 @@ const CONFIGS = {
   'file.delete.delay.ms': '0',
 }
 const PROPERTIES = { 'log.retention.check.interval.ms': '5000', 'log.cleaner.backoff.ms': '1000' }
-/** Enough for a checkpoint, a compaction and the erasure of the journal. */
+/** Long enough for a checkpoint, a compaction, and the journal to be erased. */
 const REST_MS = 100_000
 
-/** Writes and deletes records of a compacted partition while brokers fail and lagging ones are elected. */
+/** Writes and deletes records in a compacted partition while brokers fail and lagging replicas are elected. */
 class Workload {
   /** The highest acknowledged offset of DeleteRecords. */
   deletedEnd = 0
@@ -53,7 +53,7 @@ class Workload {
   }
 }
 
-/** Throws if replicas differ after elections, or serve or store what is deleted. */
+/** Throws if replicas differ after the elections, or if any of them still serves or stores deleted records. */
 export async function checkEqualReplicas(seed: number): Promise<void> {
   const partition = await VirtualPartition.created(`equal ${seed}`, CONFIGS, PROPERTIES)
   const { cluster } = partition
@@ -81,7 +81,7 @@ export async function checkEqualReplicas(seed: number): Promise<void> {
     expect((await cluster.diskText(id)).includes('personal data'), `broker ${id} stores a deleted value`).toBe(false)
   }
 
-  // Only retention can roll the segment of this record.
+  // Switch to the delete policy, so that only retention can roll the last record's segment.
   const operations = [{ name: 'cleanup.policy', operation: 'set', value: 'delete' }] as const
   const resources = [{ kind: 2, name: 't', operations }]
   cluster.controller.decide({ kind: 'incrementalAlterConfigs', resources, validateOnly: false })

@@ -27,7 +27,7 @@ interface Session {
 export interface FakeControllerOptions {
   readonly name: string
   readonly network: { peers(name: string): Peers }
-  /** Without a clock it relays no clocks, like earlier releases. */
+  /** Without a clock, the controller sends no clock readings to brokers, like earlier releases. */
   readonly clock?: Clock
   readonly properties?: ReadonlyMap<string, string>
 }
@@ -44,26 +44,26 @@ export class FakeController {
   readonly name: string
   readonly machine
   readonly sessions = new Map<number, Session>()
-  /** All frames that it received. */
+  /** All frames that the controller has received. */
   readonly received: BrokerFrame[] = []
-  /** Answers nothing while true. */
+  /** While true, the controller sends no responses. */
   mute = false
-  /** The frames that wait for a long decision; null if there is none. */
+  /** The frames queued behind a simulated long-running operation, or null if the controller is not busy. */
   private busy: [Session, BrokerFrame][] | null = null
-  /** Sends no entries while true, as if their connection were slow. They come with the next decision. */
+  /** While true, metadata entries are withheld, as on a slow connection. They are sent with the next decision. */
   holdsMetadata = false
   /** Ignores reports of quarantined replicas. */
   deaf = false
-  /** False for a controller of an earlier release. */
+  /** Set to false to simulate an older controller that cannot assign log directories. */
   assignsDirectories = true
-  /** Begins no leader epoch for a quarantined follower, like earlier releases. */
+  /** If true, the leader epoch is not bumped for a quarantined follower, as in earlier releases. */
   keepsAcks = false
   /** Refuses registrations with this error. */
   refuse: { error: number; message: string; retriable: boolean } | null = null
-  /** Answers registrations with the name of another controller. */
+  /** If set, registrations are redirected to this controller. */
   notLeader: { leaderId: number; term: number } | null = null
   term = TERM
-  /** Answers Forward frames; the index is that of the last decision. */
+  /** Handles forwarded requests. The response's index defaults to that of the last decision. */
   onForward: ((frame: FrameOf<'forward'>) => { error: number; body: Uint8Array; index?: number } | null) | null = null
   /** Called before an ISR change is decided; may ignore it. */
   onAlter: ((frame: FrameOf<'alterPartitions'>) => 'ignore' | null) | null = null
@@ -71,7 +71,7 @@ export class FakeController {
   private index = 0
   private readonly clocks: ClockReadings | null
 
-  /** The controllers that brokers learn. */
+  /** The controller list that is sent to brokers. */
   controllers: readonly ControllerAddress[] = []
 
   constructor(options: FakeControllerOptions) {
@@ -183,18 +183,18 @@ export class FakeController {
     }
   }
 
-  /** Sends the brokers that it has lost the connection to. */
+  /** Tells all brokers that the controller has lost its connection to the given brokers. */
   notifyLost(brokers: readonly number[]): void {
     for (const session of this.sessions.values())
       this.send(session, { kind: 'records', entries: [], committedIndex: this.index, lost: { brokers } })
   }
 
-  /** All requests wait from now on. */
+  /** Makes the controller busy, so that all further requests are queued. */
   beginLongDecision(): void {
     this.busy = []
   }
 
-  /** Tells the brokers whose requests wait that it still leads. */
+  /** Sends a keep-alive to each broker that has a queued request. */
   keepAlive(): void {
     for (const session of new Set(this.busy?.map(([waiting]) => waiting)))
       this.send(session, { kind: 'records', entries: [], committedIndex: this.index, lost: null })

@@ -2,7 +2,7 @@ import { type Disk, type File, IoError } from '@millrace/base'
 
 /** The faults of a disk, which a test can set. */
 export interface Faults {
-  /** Thrown by every append to a log under `under`. */
+  /** The error that appends throw for logs in the `under` directory. */
   append: Error | null
   /** The directory to which `append` and `held` apply. */
   under: string
@@ -10,7 +10,7 @@ export interface Faults {
   mkdir: IoError | null
   /** A directory that cannot be listed because permission is denied. */
   forbidden: string | null
-  /** While this is set, syncs and durable writes under `under` wait. */
+  /** While this is set, syncs and durable writes in the `under` directory are queued here instead of running. */
   held: (() => void)[] | null
   /** While this is set, repaired logs wait before they are used. */
   repairs: (() => void)[] | null

@@ -43,7 +43,7 @@ describe('a broker whose disk is full', () => {
     expect((await cluster.broker(1).produce('t', ['a'])).error).toBe(NONE)
     await fill(cluster.broker(1), 4 * MIB)
     await eventually(() => expect(cluster.controller.partition('t')).toMatchObject({ leader: 2, isr: [2, 3] }))
-    // Much sooner than replica.lag.time.max.ms.
+    // The failover must happen well before `replica.lag.time.max.ms`.
     await eventually(async () => expect((await cluster.broker(2).produce('t', ['b'])).error).toBe(NONE), 500)
     makeRoom(cluster.broker(1))
     await eventually(() => expect(cluster.broker(1).log.lines.at(-1)?.event).toMatch(/^enough space is free again/))
@@ -64,7 +64,7 @@ describe('a broker whose disk is full', () => {
   })
 
   it('serves reads if it has the only replica, until retention makes room', async () => {
-    // In page-cache mode, because the files of a journal would take half of this small disk.
+    // Use page-cache mode, because journal files would fill half of this small disk.
     await using cluster = await small('alone', 1, 'pagecache')
     const settings = { 'retention.ms': '-1', 'retention.bytes': String(MIB), 'segment.bytes': String(MIB) }
     await cluster.topic('t', [1], { ...settings, 'file.delete.delay.ms': '3600000' })
@@ -103,7 +103,7 @@ it('a replica whose log cannot be truncated on a full disk tries again', async (
   await cluster.topic('t', [1, 2], { 'retention.ms': '-1' })
   const [first, second] = cluster.brokers as [TestBroker, TestBroker]
   await first.produce('t', ['a'])
-  // Records that the next leader doesn't have.
+  // Write records that the next leader will not have.
   second.kill()
   expect((await first.produce('t', ['b'], 1)).error).toBe(NONE)
   first.kill()
@@ -128,7 +128,8 @@ describe.concurrent.each(['fsync', 'pagecache'] as const)('a follower whose disk
   it.each([0, 1])("adopts the leader's log start and frees its space when it is %i records behind", async (behind) => {
     await using cluster = await small('adopts', 2, flushMode, [['log.retention.check.interval.ms', '100']])
     const [leader, follower] = [cluster.broker(1), cluster.broker(2)]
-    // Until a checkpoint, the records are also in the journal, and both together could fill the leader's disk.
+    // Give the leader a larger disk. Records are stored in both the journal and the log until a checkpoint, which could
+    // fill the small one.
     await leader.stop()
     leader.disk = new MemoryDisk({ clock: leader.clock })
     await leader.start()

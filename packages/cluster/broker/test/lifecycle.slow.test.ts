@@ -332,13 +332,13 @@ describe('ISR changes', () => {
     await eventually(() => expect(cluster.broker(1).running.status().partitions.leaders).toBe(50))
     cluster.controller.onAlter = () => 'ignore'
     cluster.broker(2).kill()
-    // A follower that is down leaves an ISR only if records were written since.
-    // All in one turn, so that the partitions begin to lag together also on a busy machine.
+    // A dead follower leaves the ISR only after new records are written. Write to all partitions in one turn, so that
+    // they start lagging together even on a busy machine.
     const produces = Array.from({ length: 50 }, (_, at) => cluster.broker(1).produce('t', ['a'], 1, at))
     for (const { error } of await Promise.all(produces)) expect(error).toBe(NONE)
     const messages = () =>
       cluster.controller.received.flatMap((frame) => (frame.kind === 'alterPartitions' ? [frame.items] : []))
-    // On a busy machine the ISR of a partition may have changed before.
+    // Count distinct partitions, because on a busy machine a partition may have had an earlier ISR change.
     const partitions = () => new Set(messages().flatMap((items) => items.map(({ partition }) => partition)))
     await eventually(() => expect(partitions().size).toBe(50))
     expect(messages().length).toBeLessThan(20)

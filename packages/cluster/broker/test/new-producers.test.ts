@@ -1,4 +1,4 @@
-// Idempotent producers that a partition does not know.
+// Tests idempotent producers for which a partition has no state yet.
 import { ErrorCode } from '@millrace/base'
 import { mirrorSourceText } from '@millrace/settings'
 import { describe, expect, it } from 'vitest'

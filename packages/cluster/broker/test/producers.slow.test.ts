@@ -21,7 +21,7 @@ function numbered({ seq, epoch = 0, id = 7, values = [`v${seq}`] }: Numbered): U
   return batchOf(values, undefined, { producerId: id, producerEpoch: epoch, baseSequence: seq })
 }
 
-/** A batch with the same key each time; from producer 7 if it has a sequence number. */
+/** Returns a batch that always has the same key. If `seq` is given, it comes from idempotent producer 7. */
 function keyed(seq = -1): Uint8Array {
   const record = { timestamp: 1_700_000_000_000, key: new Uint8Array(1), value: new Uint8Array(100_000) }
   return encodeBatch([record], seq < 0 ? {} : { producerId: 7, producerEpoch: 0, baseSequence: seq })
@@ -56,7 +56,10 @@ async function appendedInMemory(broker: TestBroker): Promise<void> {
   await eventually(() => expect(logOf(broker, 't').endOffset).toBe(2))
 }
 
-/** The last five batches are recognised, the one before them is not, and the next one is accepted. */
+/**
+ * Checks the deduplication window: the last five batches are recognised as duplicates, an older batch is not, and the
+ * next batch is accepted.
+ */
 async function expectWindow(broker: TestBroker, end: number): Promise<void> {
   for (let seq = end - 5; seq < end; seq++)
     expect(await send(broker, { seq })).toMatchObject({ error: NONE, baseOffset: seq })
@@ -73,7 +76,7 @@ function producers(broker: TestBroker, topic = 't'): readonly ProducerView[] {
   return [...(broker.replica(topic) as BrokerReplica).producers.all()]
 }
 
-/** Only with a follower is acks=1 acknowledged before the journal has the batch. */
+/** Starts a cluster with a follower. Without one, acks=1 would wait until the batch is in the journal. */
 async function withFollower(name: string): Promise<Cluster> {
   const cluster = await Cluster.started(name, 2)
   await cluster.topic('t', [1, 2])
@@ -253,7 +256,7 @@ describe('an idempotent producer', () => {
     for (let more = 0; more < 60; more++) await broker.append('t', keyed())
     const before = logOf(broker, 't').sizeBytes
     await eventually(() => expect(logOf(broker, 't').sizeBytes).toBeLessThan(before / 2))
-    // A clean stop, because after a crash the journal would restore the deleted records.
+    // Stop cleanly, because after a crash the journal would restore the deleted records.
     await broker.stop()
     await removeSnapshots(broker.disk, '/data/t-0')
     await broker.start({ properties })
@@ -321,7 +324,8 @@ describe('the producers of a partition', () => {
     await eventually(async () =>
       expect(await send(leader, { seq: 4, values: ['again'] })).toMatchObject({ error: NONE, baseOffset: 4 }),
     )
-    // Until the others know the new leader they would accept the delayed batches of the old one.
+    // Heal the links only now. Before the followers knew the new leader, they would have accepted the old leader's
+    // delayed batches.
     for (const id of [2, 3]) cluster.network.heal('b1', `b${id}`)
     await cluster.isr('t', [1, 2, 3])
     await eventually(() => expect(producers(cluster.broker(1))).toEqual(producers(leader)))

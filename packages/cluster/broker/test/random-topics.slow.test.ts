@@ -19,11 +19,13 @@ interface Topic {
   readonly name: string
   /** The acknowledged values of each partition. */
   readonly acked: readonly string[][]
-  /** One replica was damaged. */
+  /** Whether the test has damaged one of the topic's replicas. */
   damaged: boolean
 }
 
-/** Topics of few names that come and go while their logs are being created, replaced and deleted. */
+/**
+ * Creates and deletes topics with a few reused names, while their logs are still being created, replaced or deleted.
+ */
 class Model {
   readonly cluster: VirtualCluster
   readonly topics = new Map<string, Topic>()
@@ -87,7 +89,7 @@ class Model {
     return `delete ${name}`
   }
 
-  /** A log takes some milliseconds to create, so the topic changes in the middle of that. */
+  /** Recreates a topic in quick succession, so that it changes while its log is still being created. */
   private async again(name: string): Promise<string> {
     const times = this.pick([1, 2, 3])
     for (let time = 0; time < times; time++) {
@@ -107,7 +109,7 @@ class Model {
     return `write ${records} to ${name}-${partition}`
   }
 
-  /** Each record says to whom it belongs. Its key is unique, so that compaction keeps it. */
+  /** Produces a record that identifies its topic and partition. Its key is unique, so compaction keeps it. */
   private produce(topic: Topic, partition: number, answered: (error: ErrorCode) => void): void {
     const { leader } = this.cluster.controller.partition(topic.name, partition)
     const replica = leader === -1 ? ErrorCode.LEADER_NOT_AVAILABLE : this.cluster.replica(leader, topic.id, partition)
@@ -121,7 +123,10 @@ class Model {
     })
   }
 
-  /** A broker finds a log damaged and replaces it by a copy. Until the controller knows it, the other broker must not fail. */
+  /**
+   * Makes a broker find a damaged log and copy it again. The other broker must stay up until the controller knows about
+   * the damage.
+   */
   private async damage(name: string): Promise<string> {
     const topic = this.topics.get(name)
     const { isr } = topic === undefined ? { isr: [] } : this.cluster.controller.partition(name)
@@ -152,7 +157,7 @@ class Model {
     return 'drop sessions'
   }
 
-  /** Every partition can be written, and contains all that was acknowledged and nothing of another one. */
+  /** Checks that every partition is writable, has all its acknowledged records, and has none from another partition. */
   async check(): Promise<void> {
     for (const id of BROKERS) if (!this.cluster.running.includes(id)) this.cluster.start(id)
     for (const topic of this.topics.values())
@@ -162,7 +167,7 @@ class Model {
         const found = await this.read(topic, partition)
         const isOwn = (value: string): boolean => value.startsWith(`${topic.id}/${partition}/`)
         must(found.every(isOwn), `${where} has only its own records`)
-        // Records whose producer got no answer may be there or not.
+        // Unacknowledged records may or may not be present.
         must(
           acked.every((value) => found.includes(value)),
           `${where} has all acknowledged records`,
@@ -179,7 +184,10 @@ class Model {
     }
   }
 
-  /** A kill right after a directory was made leaves it empty. A start cannot prove that it is its own, and says so. */
+  /**
+   * Whether this is an empty directory that the broker reported as unrecognized. A kill right after `mkdir` leaves one
+   * behind.
+   */
   private async isLeftAlone(id: number, name: string): Promise<boolean> {
     const isNamed = this.cluster.log.lines.some(({ event }) =>
       event.includes(`unrecognized entries in /data: ${name} (`),

@@ -90,13 +90,13 @@ describe('a consumer that asks the leader', () => {
     broker.clock.jump(600)
     expect(replica.fetchState(2, LIMITS)).toMatchObject({ error: NONE, highWatermark: 1, availableBytes: 0 })
     const before = notifications
-    // The confirmation holds for half a second only, which a busy machine may take.
+    // Retry the check, because a confirmation is valid for only half a second, which can pass on a busy machine.
     await eventually(() => expect([notifications > before, said(2)]).toEqual([true, OFFSET_OUT_OF_RANGE]))
     cluster.network.cut('b1', 'c0', 'silent')
     broker.clock.jump(600)
     expect(said(2)).toBe(NONE)
     const silent = notifications
-    // A response that was under way before the cut notifies, too.
+    // Retry the check, because a response that was in flight before the link was cut also triggers a notification.
     await eventually(() => expect([notifications > silent, said(2)]).toEqual([true, NOT_LEADER_OR_FOLLOWER]))
     expect(said(1, { lastFetchedEpoch: 1 })).toBe(NOT_LEADER_OR_FOLLOWER)
     expect([said(-1), said(0), said(1)]).toEqual([OFFSET_OUT_OF_RANGE, NONE, NONE])
@@ -110,7 +110,7 @@ describe('a consumer that asks the leader', () => {
     const broker = cluster.broker(1)
     const replica = broker.replica('t')
     await broker.produce('t', ['a'])
-    // At the end of the log, but with records of an epoch that this leader does not know.
+    // Fetch at the log end, but with a last fetched epoch that this leader does not know.
     const waits = (): boolean => replica.fetchState(1, { ...LIMITS, lastFetchedEpoch: 1 }).error === NONE
     broker.clock.jump(600)
     expect(waits()).toBe(true)
@@ -156,7 +156,7 @@ describe('a consumer that asks the leader', () => {
     await using cluster = await Cluster.started('watch', 1)
     await cluster.topic('t', [1])
     const replica: Replica = cluster.broker(1).replica('t')
-    // After this answer there are no more notifications about the new leadership.
+    // Produce once, so that all notifications about the new leadership are delivered before we start counting.
     await cluster.broker(1).produce('t', ['first'])
     let moves = 0
     const undo = replica.watch(() => moves++)
@@ -204,7 +204,7 @@ describe('a consumer that reads from a follower', () => {
     const errorsAt = (...offsets: number[]) =>
       offsets.map((offset) => follower.fetchState(offset, { ...LIMITS, leaderOnly: false }).error)
     await cluster.broker(1).produce('t', ['a'])
-    // Only the leader knows where the records begin.
+    // The follower redirects an offset below its log, because only the leader knows the real log start.
     expect(errorsAt(-1)).toEqual([NOT_LEADER_OR_FOLLOWER])
     cluster.network.cut('b1', 'b2', 'broken')
     cluster.controller.force('t', { isr: [1] })
@@ -298,7 +298,7 @@ describe('the leader epoch of a consumer’s last record', () => {
       highWatermark: 3,
       availableBytes: 0,
     })
-    // Epoch 1 wrote nothing.
+    // No records were written in epoch 1.
     expect(at(2, 1)).toMatchObject({ error: NONE, diverging: { epoch: 0, endOffset: 2 } })
     expect(at(2, 3).error).toBe(OFFSET_OUT_OF_RANGE)
     expect(at(-1, 0).error).toBe(OFFSET_OUT_OF_RANGE)

@@ -6,7 +6,10 @@ import type { BrokerReplica } from '../src/replicas/replica.ts'
 import { bigBatch, Cluster, eventually, sleep, type TestBroker } from './cluster.ts'
 import { contents } from './contents.ts'
 
-/** A busy machine may stop this process for a second. Brokers that count as paused refuse writes. */
+/**
+ * Use a long session timeout. A busy machine can pause this process for a second, and a broker that detects a pause
+ * refuses writes.
+ */
 const LONG_TIMEOUTS = { sessionTimeoutMs: 60_000 }
 
 /** The directories on a broker's disk whose names start with this text. */
@@ -95,7 +98,7 @@ describe('a partition that is reassigned', () => {
     await eventually(() => expect(writes.acked.length).toBeGreaterThan(before + 50))
     await writes.stop()
     await holds(cluster, [4, 5, 3], writes.acked)
-    // Only requests during the change of the leader fail, once each.
+    // Requests fail only during the leader change, and only once each.
     expect(writes.failed.every((error) => error === ErrorCode.NOT_LEADER_OR_FOLLOWER)).toBe(true)
     for (const id of [1, 2]) await eventually(async () => expect(await directories(cluster.broker(id))).toEqual([]))
     expect(cluster.broker(1).running.context.replicas.find('t', 0)).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -230,7 +233,7 @@ describe('a throttle', () => {
   const BATCHES = 40
   const BATCH = 100_000
 
-  /** Two brokers with these settings. The second one copies 4 MB from the first one. */
+  /** Starts two brokers with these settings, and makes broker 2 copy 4 MB from broker 1. */
   async function copying(
     seed: string,
     topic: Record<string, string>,
@@ -267,7 +270,7 @@ describe('a throttle', () => {
     await using cluster = await copying('slow', topic, rates)
     await eventually(() => expect(copied(cluster)).toBeGreaterThan(0))
     await sleep(1_000)
-    // The bytes of one second at first, then the same for each second, and the excess of one read.
+    // The throttle allows an initial one-second burst, then its rate, plus the overshoot of one read.
     expect(copied(cluster)).toBeLessThan(BATCHES / 2)
     expect(throttled(cluster)).toBeGreaterThan(0)
     expect(isReassigning(cluster.controller.partition('t'))).toBe(true)

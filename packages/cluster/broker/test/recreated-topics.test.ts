@@ -32,7 +32,7 @@ describe('a log that was created while its broker was not registered', () => {
     await eventually(() => expect(running.status().partitions.creating).toBe(0))
     controller.mute = false
     await cluster.isr('t', [1, 2])
-    // The new leader has to ask for the other replica, with its own broker epoch.
+    // Shrink the ISR, so that the new leader must request an expansion with its current broker epoch.
     controller.force('t', { leader: 1, isr: [1] })
     await cluster.isr('t', [1, 2])
   })

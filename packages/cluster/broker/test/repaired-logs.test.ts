@@ -7,7 +7,7 @@ import { promised } from './promised.ts'
 const DIRECTORY = '/data/t-0'
 const LOG = `${DIRECTORY}/00000000000000000000.log`
 
-/** On a busy machine, a broker that is slow for a moment must not leave the ISR: then only the damaged log could lead. */
+/** Long timeouts keep a briefly slow broker in the ISR on a busy machine. Otherwise only the damaged log could lead. */
 const LONG_TIMEOUTS = { replicaLagTimeMaxMs: 60_000, controlledShutdownTimeoutMs: 30_000 }
 
 /** A topic with the records a, b and c, each in a batch of its own. All brokers are stopped. */
@@ -20,7 +20,7 @@ async function written(seed: string, replicas: readonly number[]): Promise<Clust
   return cluster
 }
 
-/** Damages the record b, as the last process has found. */
+/** Corrupts record b, as if the broker had detected the damage before it stopped. */
 async function damage({ disk }: TestBroker): Promise<void> {
   const file = await promised<File>((done) => disk.open(LOG, 'overwrite', done))
   await promised<void>((done) => file.writeAt(Math.floor(file.size / 2), [Uint8Array.of(0xff, 0xee, 0xdd)], done))

@@ -41,7 +41,8 @@ describe('followers', () => {
     await cluster.broker(3).start()
     await cluster.isr('t', [1, 2, 3])
     expect((await same(cluster, 't', [1, 2, 3])).length).toBe(40)
-    // All records were committed before the late follower got them, whether they came from the cache or from disk.
+    // The late follower's bytes all count as catch-up, because they were already committed, even those read from the
+    // cache.
     const { counters } = cluster.broker(1).running.status()
     expect(counters.catchUpBytes).toBeGreaterThan(40_000_000)
     expect(counters.tailBytes).toBeGreaterThan(40_000_000)
@@ -180,7 +181,7 @@ describe('a new leader', () => {
     expect((await first.produce('t', ['kept'])).error).toBe(ErrorCode.NONE)
     cluster.network.cut('b1', 'b2', 'silent')
     expect((await first.produce('t', ['alone'], 1)).error).toBe(ErrorCode.NONE)
-    // After a start the recovery point is at the log's end.
+    // A restart moves the recovery point to the end of the log.
     if (restarts) first.kill()
     if (restarts) await first.start()
     await eventually(() => expect(logOf(first, 't').durableEnd).toBe(2))
@@ -235,7 +236,7 @@ describe('a new leader', () => {
       }
     }
     const producers = ['p', 'q', 'r'].map(producer)
-    // A busy machine needs more rounds for as many records.
+    // Continue until enough records are acknowledged, which takes more rounds on a busy machine.
     for (let round = 0; round < 12 || acked.length <= 50; round++) {
       await sleep(60)
       const { isr, leader } = cluster.controller.partition('t')
@@ -258,7 +259,8 @@ describe('a replica whose log diverges', () => {
     await cluster.topic('t', [1, 2, 3])
     for (const value of ['a', 'b', 'c']) await cluster.broker(1).produce('t', [value])
     await same(cluster, 't', [1, 2, 3])
-    // A leader that lost committed records. This must never happen, but if it does, followers must keep theirs.
+    // Simulate a leader that lost committed records. That should never happen, but if it does, the followers must keep
+    // their copies.
     cluster.broker(3).kill()
     cluster.broker(3).wipe()
     cluster.network.cut('b1', 'b3', 'broken')

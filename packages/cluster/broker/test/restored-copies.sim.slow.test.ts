@@ -4,7 +4,7 @@ import { BROKERS, VirtualPartition } from './virtual-partition.ts'
 
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: 4 * inject('depth') }, (_, at) => FIRST + at)
-/** What one outage has given up must not decide the next one. */
+/** Run two outages, to check that data loss accepted in the first does not affect the second. */
 const OUTAGES = 2
 
 interface Backup {
@@ -23,7 +23,7 @@ class Outages {
     this.partition = partition
   }
 
-  /** Returns the records of the best copy that is left. */
+  /** Causes an outage, and returns the records of the most complete surviving replica. */
   async strike(): Promise<readonly string[]> {
     const { partition } = this
     const restored = this.shuffled().slice(0, 1 + this.below(3))
@@ -33,13 +33,14 @@ class Outages {
       backups.set(id, { disk: partition.cluster.backup(id), keys: this.keys })
     }
     await this.write()
-    // A restored copy is recognised by its stamp if its broker had stopped cleanly, else by the watermark of a replica that had.
+    // Some brokers must stop cleanly. A restored disk is detected by its generation if its own broker did, or else by
+    // the high watermark of a replica that did.
     const killed =
       restored.length === BROKERS.length ? 'none' : (['none', 'intact', 'restored'] as const)[this.below(3)]
     for (const id of this.shuffled()) await this.stop(id, killed === (backups.has(id) ? 'restored' : 'intact'))
     for (const { disk } of backups.values()) disk.restore()
     this.trace.push(`restore ${restored.join()}`)
-    // Without the directory of its last leader the partition would wait for an operator.
+    // Never wipe the last leader's disk, or the partition would wait for an operator.
     const [oldest = -1] = restored
     if (restored.length > 1 && !partition.image.lastKnownElr.includes(oldest) && this.below(3) === 0) {
       partition.cluster.wipe(oldest)
@@ -48,7 +49,7 @@ class Outages {
     return restored.length === BROKERS.length ? ([...backups.values()].at(-1) as Backup).keys : this.keys
   }
 
-  /** Starts the brokers in any order. Meanwhile they restart, lose the controller, and take records. */
+  /** Starts the brokers in random order, mixed with restarts, controller disconnects and writes. */
   async recover(): Promise<readonly string[]> {
     const { partition } = this
     const { cluster } = partition

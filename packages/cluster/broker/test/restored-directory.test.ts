@@ -5,7 +5,7 @@ import { copiedDisk } from './copied-disk.ts'
 import { logOf } from './contents.ts'
 import { VirtualCluster } from './virtual-cluster.ts'
 
-/** Broker 1 has an older copy of its log directory, without the last two of three records, and was the last one to stop. */
+/** Stops broker 1 last, and replaces its log directory with an older copy that has only the first of three records. */
 async function restored(
   seed: string,
   minInsyncReplicas: string,
@@ -16,14 +16,14 @@ async function restored(
   const write = async (value: string): Promise<void> =>
     expect((await cluster.leader('t').produce('t', [value])).error).toBe(ErrorCode.NONE)
   await write('a')
-  // The first stamp is written shortly after the start.
+  // Wait for the first directory generation, which is written shortly after startup.
   await eventually(async () => expect(await namesIn(cluster.broker(1).disk, '/data')).toContain('directory-stamp'))
   const copy = await copiedDisk(cluster.broker(1).disk, '/data')
   await write('b')
   await write('c')
   await eventually(() => expect([2, 3].map((id) => logOf(cluster.broker(id), 't').highWatermark)).toEqual([3, 3]))
   for (const id of [2, 3, 1]) await cluster.broker(id).stop()
-  // Older versions write no stamps. Then the older copy is noticed only when a follower compares its log.
+  // Older releases write no generation file. A restored copy is then detected only when a follower compares logs.
   if (generation === 'bare') await new Promise((resolve) => copy.remove('/data/directory-stamp', resolve))
   cluster.broker(1).disk = copy
   return cluster
@@ -53,7 +53,7 @@ describe('a broker whose log directory was restored from an older copy', () => {
     await cluster.broker(3).start()
     await wholeAgain(cluster)
     expect([1, 2, 3].some((id) => logged(cluster.broker(id), 'lacks acknowledged records'))).toBe(false)
-    // The directory has its own stamp again.
+    // The directory has a current generation again, so a restart no longer reports an older copy.
     await cluster.broker(1).stop()
     await cluster.broker(1).start()
     expect(logged(cluster.broker(1), 'older copy')).toBe(false)

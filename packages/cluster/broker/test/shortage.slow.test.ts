@@ -8,7 +8,7 @@ interface Shortage {
   end(): void
 }
 
-/** Lets the process run out of file handles. */
+/** Simulates running out of file descriptors. */
 function exhaust({ disk }: TestBroker): Shortage {
   const { open, openBlocking, syncDir } = disk
   const refused = new Set<string>()
@@ -33,10 +33,10 @@ it('a broker without file handles goes on by itself when there are some, and los
   const broker = cluster.broker(1)
   expect((await broker.append('t', bigBatch(1_000_000))).error).toBe(ErrorCode.NONE)
   const shortage = exhaust(broker)
-  // This needs a new segment, and so a file.
+  // This append rolls a new segment, which needs a file descriptor.
   expect((await broker.append('t', bigBatch(1_000_000))).error).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
   expect(broker.log.lines.map(({ event }) => event).join()).toContain('is out of file descriptors: raise LimitNOFILE')
-  // The checkpoint of the journal syncs the index files, and writes files of its own.
+  // A journal checkpoint needs descriptors too, to sync the index files and write its own files.
   await eventually(() => expect([...shortage.refused].join()).toMatch(/index|checkpoint/))
   shortage.end()
   await eventually(async () => expect((await broker.produce('t', ['b'])).error).toBe(ErrorCode.NONE))

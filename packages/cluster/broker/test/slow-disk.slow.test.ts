@@ -18,13 +18,13 @@ describe('a disk that hangs', () => {
       const answers: Produced[] = []
       for (let at = 0; at < BATCHES; at++) {
         void broker.append('t', bigBatch(1_000_000), acks).then((answer) => answers.push(answer))
-        // Batches of one turn are written together.
+        // Yield after each batch, because batches from the same turn would be written together.
         await new Promise((resolve) => setImmediate(resolve))
       }
       await eventually(() => expect(replica.directory.overloaded).toBe(true))
       expect(replica.log.endOffset).toBeLessThan(40)
       expect(answers.length).toBeLessThanOrEqual(replica.log.endOffset)
-      // Whoever gets no answers can wait for this.
+      // With acks=0 there are no responses, so `awaitDrain` provides the backpressure.
       let written = false
       expect(replica.produced.awaitDrain(() => (written = true))).toBe(true)
       broker.faults.held = null

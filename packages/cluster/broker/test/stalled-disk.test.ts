@@ -7,7 +7,7 @@ import { VirtualCluster } from './virtual-cluster.ts'
 const { NONE, KAFKA_STORAGE_ERROR, REQUEST_TIMED_OUT } = ErrorCode
 const HANGS = { affects: (path: string) => path.startsWith('/data'), extraUs: Number.POSITIVE_INFINITY }
 const MORE = { path: '/more', directoryId: 'AAAAAAAAAAAAAAAAAAAAAQ' }
-/** Only a stall takes a follower out of the ISR. */
+/** Long timeouts ensure that only a disk stall removes a follower from the ISR. */
 const SETTINGS = { replicaLagTimeMaxMs: 600_000, controlledShutdownTimeoutMs: 600_000 }
 
 async function started(seed: string, replicas: readonly number[]): Promise<VirtualCluster> {
@@ -23,7 +23,10 @@ async function restart(cluster: VirtualCluster, id: number): Promise<void> {
   await cluster.pass(2_000)
 }
 
-/** Makes a write of the journal in `/data` fail, by an append to `t`. Changes the fault in place, because a new one would release the calls that hang. */
+/**
+ * Makes a journal write in `/data` fail by appending to `t`. It mutates the existing fault, because setting a new one
+ * would release the hung calls.
+ */
 async function failJournal(cluster: VirtualCluster, hanging: PersistentFault): Promise<void> {
   Object.assign(hanging, { affects: (path: string) => path.startsWith('/data/journal'), extraUs: 0, fails: 'append' })
   expect(await cluster.produce(1, 't')).toBe(KAFKA_STORAGE_ERROR)
@@ -64,7 +67,7 @@ describe('a broker whose disk hangs', () => {
         { name: 'brokerChange', value: { ...same, brokerId: 2, brokerEpoch: epoch, fullDirectories } },
       ])
     }
-    // Without its heartbeats the broker stays fenced.
+    // Drop the broker's heartbeats, so that it stays fenced.
     const heartbeats = vi.spyOn(controller as unknown as { heartbeat(): void }, 'heartbeat').mockReturnValue()
     controller.fence(2)
     unwritable(directories.slice(0, 1))
@@ -179,7 +182,7 @@ describe('a broker whose disk hangs', () => {
     const answer = cluster.produce(1, 't')
     let isReleased = false
     expect(replica.produced.awaitDrain(() => (isReleased = true))).toBe(true)
-    // Without this, the memory of the request would be reused.
+    // `hasStaged` must be true here, or the request's buffer would be reused while the batch still needs it.
     expect(replica.produced.hasStaged).toBe(true)
     expect([await answer, isReleased, replica.produced.hasStaged]).toEqual([KAFKA_STORAGE_ERROR, true, false])
   })

@@ -7,7 +7,7 @@ import { contents, logOf } from './contents.ts'
 const TOPICS = ['t', 'u', 'v']
 const STORM_MS = 3_000
 
-/** Faults of a cluster, chosen by the seed. Each one ends before the next one begins. */
+/** Injects seeded random faults into a cluster, one at a time. */
 class Weather {
   private readonly cluster: Cluster
   private readonly random: SeededRandom

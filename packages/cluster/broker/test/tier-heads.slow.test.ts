@@ -5,7 +5,7 @@ import type { BrokerReplica } from '../src/replicas/replica.ts'
 import { batchOf, Cluster, eventually, type Produced, type TestBroker } from './cluster.ts'
 import { contents, logOf } from './contents.ts'
 
-/** The tests write the heads themselves, and nothing reaches a bucket. */
+/** Starts a cluster with a tiered topic. Nothing is uploaded, because the tests set the tier heads directly. */
 async function tiered(seed: string, replicas = [1, 2, 3]): Promise<Cluster> {
   const cluster = await Cluster.started(seed, replicas.length)
   for (const brokerId of replicas)
@@ -41,7 +41,10 @@ async function allHave(cluster: Cluster, records: readonly string[]): Promise<vo
     await eventually(async () => expect(await contents(broker, 't')).toEqual(records))
 }
 
-/** Broker 1 has `a` and then these records in epoch 0. Broker 2 has `a`, leads epoch 1 and uploads `a`, `x` and `y`. */
+/**
+ * Creates diverged logs. Broker 1 has `a` followed by `values`, all in epoch 0. Broker 2 leads epoch 1 and uploads `a`,
+ * `x` and `y`.
+ */
 async function diverged(seed: string, values: string): Promise<Cluster> {
   const cluster = await tiered(seed, [1, 2])
   const { controller, network } = cluster

@@ -1,4 +1,4 @@
-// Brokers that coordinate transactions, lead their partitions, or both.
+// Tests brokers as transaction coordinators, as partition leaders, and as both.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ErrorCode, type Reply, TRANSACTION_STATE_TOPIC } from '@millrace/base'
 import type { InitProducerIdResult, ProducerIdentity, TransactionRequest } from '@millrace/transactions'
@@ -77,7 +77,10 @@ function send(
 const stable = (broker: TestBroker): number => broker.replica('t').latestOffset(-1, 1).offset
 const openFrom = (broker: TestBroker): number => (broker.replica('t') as BrokerReplica).producers.firstOpenOffset
 
-/** The leader of `t` has the marker of a committed transaction. The marker itself is not committed, because broker 3, the follower, is down. */
+/**
+ * Commits a transaction whose marker reaches the leader of `t` but stays above the high watermark, because the follower
+ * (broker 3) is down.
+ */
 async function withUncommittedMarker(): Promise<Cluster> {
   const cluster = await Cluster.started('uncommitted', 3)
   await cluster.topic(TRANSACTION_STATE_TOPIC, [COORDINATOR])

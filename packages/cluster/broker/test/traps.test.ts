@@ -7,7 +7,7 @@ const ROWS = readFileSync(join(import.meta.dirname, '..', 'TRAPS.md'), 'utf8')
   .split('\n')
   .filter((line) => /^\| \d+ \|/.test(line))
 
-/** The tests that a row names, by their files. */
+/** Returns the tests that a row of TRAPS.md refers to, with their files. */
 function testsOf(row: string): { file: string; name: string }[] {
   return [...row.matchAll(/`([^`]+\.test\.ts)`: “([^”]+)”/g)].map(([, file = '', name = '']) => ({ file, name }))
 }

@@ -28,7 +28,7 @@ interface Machine {
   broker: Broker | null
 }
 
-/** Brokers in virtual time, with a controller that the test controls. Two runs with the same seed are equal. */
+/** Brokers in virtual time, with a fake controller that the test drives. Runs are deterministic for a given seed. */
 export class VirtualCluster {
   readonly random: SeededRandom
   readonly log = new MemoryLogger()
@@ -41,7 +41,7 @@ export class VirtualCluster {
   private readonly properties: BrokerConfig['properties']
   private starts = 0
   private simBucket: SimBucket | null = null
-  /** The log directories of brokers that start from now on, besides `/data`. */
+  /** Extra log directories, besides `/data`, for brokers that are started from now on. */
   moreLogDirs: BrokerConfig['logDirs'] = []
 
   constructor(
@@ -60,7 +60,7 @@ export class VirtualCluster {
     this.settings = settings
     this.schedule = schedule
     this.properties = properties
-    // The controller shares the machine of a single broker.
+    // In a single-broker cluster, the controller runs on the broker's machine and has no separate clock.
     const clock = brokers > 1 ? { clock: new SimClock(schedule) } : {}
     this.controller = new FakeController({
       name: 'c0',
@@ -77,12 +77,12 @@ export class VirtualCluster {
     for (const id of ids) this.start(id)
   }
 
-  /** What `remote.log.storage.url` names. */
+  /** The simulated bucket behind `remote.log.storage.url`. */
   get bucket(): SimBucket {
     return (this.simBucket ??= new SimBucket({ schedule: this.schedule, random: this.random.fork('bucket') }))
   }
 
-  /** The brokers whose process runs. */
+  /** The IDs of the running brokers. */
   get running(): readonly number[] {
     return this.machines.filter(({ broker }) => broker !== null).map(({ id }) => id)
   }
@@ -103,7 +103,7 @@ export class VirtualCluster {
     world.peers.listen({ host: name, port: 1 }, accept, () => broker.start(() => {}))
   }
 
-  /** Like SIGKILL. The controller notices it at once. */
+  /** Kills a broker as SIGKILL would. The controller notices immediately. */
   kill(id: number): void {
     const machine = this.machine(id)
     if (machine.broker === null) return
@@ -131,7 +131,7 @@ export class VirtualCluster {
     machine.directoryId = randomUuid(this.random)
   }
 
-  /** Like SIGKILL: its port refuses connections. */
+  /** Kills the controller as SIGKILL would, so that its port refuses connections. */
   killController(): void {
     this.schedule.end(this.controllerIncarnation)
   }
@@ -169,7 +169,7 @@ export class VirtualCluster {
     return this.broker(id).context.replicas.find(topic, partition) as BrokerReplica
   }
 
-  /** Appends with acks=all, and passes time until the answer. */
+  /** Appends with acks=all, and advances time until the response arrives. */
   produce(id: number, topic: string, partition = 0): Promise<ErrorCode> {
     return this.answer((answered) => this.named(id, topic, partition).produced.append(batchOf(['a']), -1, answered))
   }
@@ -189,7 +189,10 @@ export class VirtualCluster {
       for (const replica of broker?.inspection.replicas() ?? []) replica.checkInvariants()
   }
 
-  /** One turn of a starved process that has this broker and the controller: it handles only what has become due while it did not run. */
+  /**
+   * Simulates one event loop turn of a CPU-starved process that hosts this broker and the controller. It stalls for
+   * `ms`, then handles only the events that became due.
+   */
   async starve(id: number, ms: number): Promise<void> {
     this.machine(id).hardware.stall(ms * 1000)
     this.schedule.pause(this.controllerIncarnation)
@@ -198,13 +201,13 @@ export class VirtualCluster {
     await this.pass(0)
   }
 
-  /** Passes time until the condition holds. Returns false if it does not within a minute. */
+  /** Advances time until the condition holds. Returns false if that takes more than a minute. */
   async until(condition: () => boolean): Promise<boolean> {
     const untilUs = this.schedule.nowUs + 60_000_000
     return (await drive(this.schedule, { untilUs, until: condition })) === 'until'
   }
 
-  /** Passes time until `begin` has called its callback. */
+  /** Advances time until `begin` has called its callback. */
   async answer<T>(begin: (answered: (value: T) => void) => void): Promise<T> {
     const answers: T[] = []
     begin((value) => void answers.push(value))

@@ -45,7 +45,7 @@ export class VirtualPartition {
     return this.cluster.controller.partition('t')
   }
 
-  /** Null while the broker does not serve it. */
+  /** Returns a broker's replica, or null if the broker is not serving it. */
   replica(id: number): BrokerReplica | null {
     const found = id === -1 ? ErrorCode.LEADER_NOT_AVAILABLE : this.cluster.replica(id, this.topicId, 0)
     return typeof found === 'number' ? null : (found as BrokerReplica)
@@ -111,7 +111,7 @@ export class VirtualPartition {
   async failOverTo(id: number): Promise<void> {
     const { cluster } = this
     for (const running of cluster.running) cluster.kill(running)
-    // A heartbeat that was in flight unfences its dead broker.
+    // Fence the brokers again, because a heartbeat that was still in flight may have unfenced a dead one.
     await cluster.pass(100)
     for (const dead of BROKERS) cluster.controller.fence(dead)
     cluster.start(id)

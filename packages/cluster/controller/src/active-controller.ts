@@ -69,7 +69,8 @@ export class ActiveController {
       machine,
       index: committed.index,
       rejected: deps.rejected,
-      // Split decisions begin without an operator and never end, so an absent controller counts as an older one.
+      // Treat a disconnected controller as an older release. Split decisions (which span several entries) are enabled
+      // automatically, and cannot be turned off again.
       hasOlderNodes: () =>
         !supports(metadataLevel(image), 'splitDecisions') &&
         ([...quorum.controllerLevels.values()].includes(null) ||
@@ -80,7 +81,7 @@ export class ActiveController {
       image: machine.image,
       fence: (brokerId, brokerEpoch, reason) => this.fence(brokerId, brokerEpoch, reason),
       closeSession: (brokerId, reason) => this.sessions.close(brokerId, reason),
-      // At the end of the turn, so that it follows the fencing of the dead ones.
+      // Defer to the end of the turn, so that the dead brokers are fenced first.
       allAccountedFor: () => void (hasSplitDecisions(image) && world.timers.endOfTurn(() => this.settlePartitions())),
     })
     this.balancing = new Balancing({ ...deps, image: committed.image, proposals: this.proposals })
@@ -105,14 +106,14 @@ export class ActiveController {
     })
   }
 
-  /** The metadata with the decisions that are not committed yet. */
+  /** The latest metadata, including uncommitted changes. */
   get image(): ClusterImage {
     return this.machine.image
   }
 
   start(): void {
     const { clusterId, properties, quorum } = this.deps
-    // A new cluster is created by all its voters, and must not exclude one of them.
+    // Create a new cluster at the newest metadata level only if every voter supports it.
     const isFinalized =
       parseBoolean(brokerConfigValue(properties, 'finalize.new.cluster')) &&
       nodesBelow(this.image, quorum.controllerLevels, NEWEST_LEVEL).length === 0
@@ -140,7 +141,7 @@ export class ActiveController {
     })
   }
 
-  /** Another node is the leader, or this one stops. All brokers are notified of the leader. */
+  /** Called when this node loses leadership or stops. Tells all brokers who the new leader is. */
   end(leader: number | null, term: number): void {
     if (this.isEnded) return
     this.isEnded = true
@@ -153,8 +154,9 @@ export class ActiveController {
   }
 
   /**
-   * The previous controller may have failed in the middle of a split decision. If that was a fencing, it must be completed first. Otherwise
-   * the dead brokers would be elected again, and a fencing that takes longer than a controller stays active would never end.
+   * Completes a multi-entry change that the previous controller left unfinished. An unfinished fencing must be
+   * completed first. Otherwise dead brokers would be re-elected, and a fencing that outlasts each controller would
+   * never finish.
    */
   private settlePartitions(): void {
     this.proposals.submit({ kind: 'settlePartitions' }, (partitions) => {
@@ -163,7 +165,7 @@ export class ActiveController {
     })
   }
 
-  /** Brokers that are found dead in one turn, or while another decision is made, are fenced together. */
+  /** Fences a broker. Brokers found dead in the same turn, or during another decision, are fenced in one batch. */
   private fence(brokerId: number, brokerEpoch: number, reason: string): void {
     this.deps.world.log.warn({ broker: brokerId, epoch: brokerEpoch, reason }, 'a broker was fenced')
     if (this.dead.size === 0)
@@ -183,9 +185,12 @@ export class ActiveController {
   }
 }
 
-/** Elections complete within this time, unless no replica can be elected. */
+/** How often leaderless partitions are checked. Elections finish within this time unless no replica is eligible. */
 const CHECK_INTERVAL_US = 5_000_000
-/** A check visits every partition without a leader. With very many the interval grows, so that the checks do not delay their elections. */
+/**
+ * The check interval grows with the number of leaderless partitions, so that visiting them all does not delay their
+ * elections.
+ */
 const INTERVAL_PER_PARTITION_US = 50
 
 /** Logs which partitions have no leader and why, and when they have one again. */

@@ -4,9 +4,12 @@ import type { ClusterImage, ResponseOf } from '@millrace/metadata'
 import { brokerConfigValue, parseBoolean, type Properties } from '@millrace/settings'
 import type { Proposals } from './proposals.ts'
 
-/** Between the steps of a search, so that it leaves most of the time to other decisions. */
+/** The pause between the steps of a search for moves, which leaves most of the time for other controller work. */
 const SEARCH_US = 10_000
-/** After a step with changes, and while moves run. It limits leader changes to a few hundred a second. */
+/**
+ * The pause after a step that made changes, and while moves are running. It limits leader changes to a few hundred per
+ * second.
+ */
 const MOVING_US = 200_000
 const IDLE_US = 1_000_000
 const SLOW_MOVE_MS = 3_600_000
@@ -20,7 +23,7 @@ export interface BalancingDeps {
   readonly proposals: Proposals
 }
 
-/** Runs the steps of automatic balancing, one at a time, and logs what they do. While it is off, there is not even a timer. */
+/** Runs automatic balancing one step at a time, and logs its changes. No timer runs while balancing is off. */
 export class Balancing {
   private readonly deps: BalancingDeps
   private readonly warnings: RateLimitedLog
@@ -35,7 +38,7 @@ export class Balancing {
     this.warnings = new RateLimitedLog(deps.world.log, deps.world.clock)
   }
 
-  /** To be called at the start, and when the metadata has changed. */
+  /** Starts balancing if it is enabled. Call it at startup and after each metadata change. */
   wake(): void {
     const settings = this.deps.image.configs({ kind: 'broker', name: '' })
     if (this.timer !== null || this.isEnded || settings === this.checked) return
@@ -72,7 +75,10 @@ export class Balancing {
     })
   }
 
-  /** A move keeps a leader that was not the preferred one, so a new broker would wait for the periodic check to lead its share. */
+  /**
+   * Elects the preferred leaders now. A move keeps the current leader, so a new broker would otherwise get its
+   * leaderships only at the next periodic check.
+   */
   private electPreferred(): void {
     const { world, proposals, properties } = this.deps
     if (!parseBoolean(brokerConfigValue(properties, 'auto.leader.rebalance.enable'))) return

@@ -7,7 +7,7 @@ import { MetadataFeed } from './metadata-feed.ts'
 
 type Frame<K extends BrokerFrame['kind']> = Extract<BrokerFrame, { readonly kind: K }>
 
-/** Well below the time for which a broker waits for the response to its registration. */
+/** The keep-alive interval during a registration, well below the broker's timeout for the response. */
 const REGISTERING_TICK_US = 1_000_000
 
 /** Handles the messages of a session in the active controller. */
@@ -33,7 +33,10 @@ export class BrokerSession implements PeerHandler {
   readonly feed: MetadataFeed
   /** Set when the registration is committed. */
   brokerEpoch: number | null = null
-  /** The entry with this broker's shutdown. The broker may stop when the others were sent this entry. */
+  /**
+   * The index of the metadata entry that records this broker's shutdown. The broker may stop once all other brokers
+   * have been sent that entry.
+   */
   leavingSince: number | null = null
   /** The location of remote storage in the broker's registration. */
   tierLocation = ''
@@ -41,7 +44,7 @@ export class BrokerSession implements PeerHandler {
   private readonly handler: SessionHandler
   private readonly log: World['log']
   private readonly timers: World['timers']
-  /** Null until the broker has sent its registration. */
+  /** The keep-alive timer for a pending registration. Null until the broker has sent one. */
   private registering: Timer | null = null
   private open = true
 
@@ -60,7 +63,7 @@ export class BrokerSession implements PeerHandler {
   }
 
   opened(): void {
-    // Only called at the side that opened the stream.
+    // Nothing to do: this is called only on the side that opened the stream.
   }
 
   frame(bytes: Uint8Array): void {

@@ -35,7 +35,7 @@ export interface BrokerSessionsDeps {
 export class BrokerSessions implements SessionHandler {
   private readonly deps: BrokerSessionsDeps
   private readonly sessions = new Set<BrokerSession>()
-  /** The session in use, by broker. */
+  /** The current session of each broker. */
   private readonly byBroker = new Map<number, BrokerSession>()
   /** Brokers that were reported to the others as lost, and have not registered again. They may be fenced by now. */
   private readonly reportedLost = new Set<number>()
@@ -91,7 +91,8 @@ export class BrokerSessions implements SessionHandler {
     const known = machine.image.brokers.get(frame.brokerId)
     if (known?.incarnationId !== frame.incarnationId || (frame.nextProducerId ?? 0) > machine.image.nextProducerId)
       return proposals.enqueue(() => this.decideRegistration(session, frame))
-    // A broker that only reconnects, as all do after a failover, must not wait for a long decision: it would be fenced meanwhile.
+    // Bypass the queue for a broker that is only reconnecting, as all do after a failover. It could be fenced while
+    // waiting behind a long operation.
     proposals.respondUnqueued({ error: ErrorCode.NONE, message: null, brokerEpoch: known.epoch }, (response, index) =>
       this.registered(session, frame, response, index),
     )
@@ -105,7 +106,8 @@ export class BrokerSessions implements SessionHandler {
   private decideRegistration(session: BrokerSession, frame: Register): void {
     const { proposals, liveness, machine, world } = this.deps
     if (!session.isOpen) return
-    // The hello was checked against the committed metadata, and newer formats may have been decided since.
+    // Check the version again. The hello was checked against the committed metadata, and the metadata level may have
+    // risen since.
     const unreadable = unreadableRefusal(machine.image, frame.version)
     if (unreadable !== null) {
       session.send(unreadable)
@@ -132,7 +134,10 @@ export class BrokerSessions implements SessionHandler {
     )
   }
 
-  /** An incarnation excludes others as soon as its registration is decided, even before it is committed. */
+  /**
+   * Makes this the broker's current session as soon as its registration is accepted, even before the commit, to lock
+   * out other incarnations.
+   */
   private admit(session: BrokerSession): void {
     const { liveness, machine, world } = this.deps
     const { brokerId, incarnationId } = session
@@ -150,7 +155,8 @@ export class BrokerSessions implements SessionHandler {
     locateTier(this.deps, session)
     this.keepAlive(session)
     proposals.enqueue(() => {
-      // The broker may have been found dead while this waited. Then nothing would fence it again.
+      // Skip the heartbeat if the broker was found dead while it was queued. It would unfence the broker, and nothing
+      // would fence it again.
       if (session.isOpen) this.decideHeartbeat(session, frame)
       if (generations.length > 0)
         proposals.submit({ kind: 'reportGenerations', brokerId: session.brokerId, brokerEpoch, generations }, () => {})
@@ -160,7 +166,10 @@ export class BrokerSessions implements SessionHandler {
     })
   }
 
-  /** A broker looks for another controller if this one sends nothing. So it gets a message while its heartbeat or registration waits. */
+  /**
+   * Sends a keep-alive while a broker's heartbeat or registration is queued, so that the broker does not look for
+   * another controller.
+   */
   private keepAlive(session: BrokerSession): void {
     const { proposals, committed } = this.deps
     if (!proposals.isBusy) return
@@ -218,7 +227,8 @@ export class BrokerSessions implements SessionHandler {
     const { proposals, world } = this.deps
     for (const { topicId, partition, reason, blank } of frame.partitions) {
       const fields = { broker: session.brokerId, topicId, partition, blank }
-      // Most of these replicas never had records. If a log is missing, the broker itself reports that as an error.
+      // Log an empty replica only at info level, because it usually never had records. The broker itself logs a missing
+      // log as an error.
       if (blank) world.log.info(fields, `a replica on broker ${session.brokerId} has no records: ${reason}`)
       else world.log.warn(fields, `broker ${session.brokerId} quarantined a replica: ${reason}`)
     }
@@ -262,7 +272,10 @@ export class BrokerSessions implements SessionHandler {
     session.feed.start(frame)
   }
 
-  /** The image of a running broker cannot be rolled back: leader epochs would decrease. So it is not registered, and stops. */
+  /**
+   * Refuses a broker that has metadata which the controllers have lost, so that it stops. A running broker's image
+   * cannot be rolled back, because leader epochs would decrease.
+   */
   private refuseDiverged(session: BrokerSession, { brokerId, appliedIndex }: Register): void {
     const { proposals, world } = this.deps
     proposals.confirm((leads) => {
@@ -276,8 +289,10 @@ export class BrokerSessions implements SessionHandler {
   }
 
   /**
-   * Notifies brokers which other brokers may be dead, because not every broker has a connection to them that would break. A broker stays in the
-   * list until it registers again: the notice can overtake its fencing, and clients would be sent to it in between.
+   * Tells brokers which of their peers may be dead, since not all of them have a connection that would break.
+   *
+   * A broker stays listed until it registers again. The notice can arrive before the fencing does, and clients must not
+   * be sent to the broker in between.
    */
   private sendLostBrokers(sessions: Iterable<BrokerSession>): void {
     for (const id of this.deps.liveness.lost) this.reportedLost.add(id)
@@ -290,7 +305,7 @@ export class BrokerSessions implements SessionHandler {
     }
   }
 
-  /** Only the newest connection of an incarnation is used. An older one that is still open has broken without notice. */
+  /** Replaces the broker's previous session. If that still appears to be open, its connection has broken silently. */
   private replace(session: BrokerSession): void {
     const old = this.byBroker.get(session.brokerId)
     this.byBroker.set(session.brokerId, session)
@@ -299,7 +314,10 @@ export class BrokerSessions implements SessionHandler {
     this.sessions.delete(old)
   }
 
-  /** A broker that shuts down may stop when it leads nothing, is in no ISR, and all other brokers were sent the entry that records this. */
+  /**
+   * Lets a broker finish its shutdown once it leads nothing, is in no ISR, and all other brokers have been sent that
+   * change.
+   */
   private finishShutdown(session: BrokerSession): void {
     const since = session.leavingSince
     if (since === null || session.brokerEpoch === null) return
@@ -323,7 +341,8 @@ export class BrokerSessions implements SessionHandler {
     const clocks = this.deps.clocks.reportTo(session, this.deps.machine.image)
     const { quorum, machine } = this.deps
     const assignsDirectories = outdatedNodes({ quorum, image: machine.image }, 'directoryMoves').length === 0
-    // After a pause a broker takes this reply as proof that its epoch is still valid. So metadata that ended the epoch must arrive first.
+    // Send pending metadata first. After a pause, the broker takes this reply as proof that its epoch is valid, so any
+    // entry that ended the epoch must arrive before it.
     session.feed.pump()
     session.send({
       kind: 'heartbeatReply',

@@ -2,18 +2,24 @@ import type { Clock } from '@millrace/base'
 import type { ClusterImage } from '@millrace/metadata'
 import type { ClockReading, ClusterClocks } from '@millrace/rpc'
 
-/** How long a new controller waits for most brokers to start, and how long the reading of a fenced broker counts. */
+/**
+ * How long a new controller waits for clock readings from most brokers, and how long a fenced broker's reading stays
+ * valid.
+ */
 const GRACE_US = 30_000_000
-/** Each broker above this number lengthens the interval between reports, so that their traffic grows only linearly. */
+/** With more brokers than this, clock reports are sent less often, so that their traffic grows only linearly. */
 const FEW_BROKERS = 20
 const INTERVAL_PER_BROKER_US = 50_000
 
-/** Relays the clocks in the brokers' heartbeats to all brokers. The controller's own wall clock is one reading, and affects no other. */
+/**
+ * Collects the clock readings in broker heartbeats and relays them to all brokers. The controller's own wall clock is
+ * just one more reading.
+ */
 export class ClockReadings {
   private readonly clock: Clock
   private readonly nodeId: number
   private readonly sinceUs: number
-  /** Brokers of older releases send no reading. */
+  /** The latest reading from each broker. It is null for older releases, which send none. */
   private readonly byBroker = new Map<number, { readonly reading: ClockReading | null; readonly atUs: number }>()
   private readonly reportedUs = new WeakMap<object, number>()
 
@@ -27,7 +33,10 @@ export class ClockReadings {
     this.byBroker.set(brokerId, { reading, atUs: this.clock.monotonicUs() })
   }
 
-  /** The report for a heartbeat response. If the session has had one recently, it is incomplete, and the broker keeps the previous one. */
+  /**
+   * Returns the clock report for a heartbeat response. If the session received one recently, returns an empty report
+   * marked `incomplete`, and the broker keeps its previous one.
+   */
   reportTo(session: object, image: Pick<ClusterImage, 'brokers'>): ClusterClocks {
     const nowUs = this.clock.monotonicUs()
     const intervalUs = (this.byBroker.size - FEW_BROKERS) * INTERVAL_PER_BROKER_US

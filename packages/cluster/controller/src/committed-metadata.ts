@@ -6,9 +6,12 @@ import { FeedScheduler } from './feed-scheduler.ts'
 import { History } from './history.ts'
 import { SharedSnapshot } from './shared-snapshot.ts'
 
-/** How many frames of entries are kept for the next broker that needs the same. */
+/** How many encoded frames are cached for other brokers that need the same entries. */
 const KEPT_FRAMES = 8
-/** Brokers that start together are registered one by one. A snapshot of this many partitions is kept for the next one, for this long. */
+/**
+ * A snapshot with at least `partitions` partitions is cached for `us`, because brokers that start together register one
+ * after another.
+ */
 const KEPT_SNAPSHOT = { partitions: 2000, us: 10_000_000 }
 
 /** A `records` frame, which must not be modified. */
@@ -17,7 +20,10 @@ interface EntriesFrame {
   readonly lastIndex: number
 }
 
-/** The committed metadata: the image, the last entries for brokers that are behind, and what the feeds of all brokers share. */
+/**
+ * The committed metadata: the image, the recent entries for lagging brokers, and the state shared by all brokers'
+ * metadata feeds.
+ */
 export class CommittedMetadata {
   readonly history = new History(LIMITS.metadataHistoryBytes)
   readonly turns: FeedScheduler
@@ -26,7 +32,7 @@ export class CommittedMetadata {
   private shared: SharedSnapshot | null = null
   private sharedUntilUs = 0
   private readonly clock: Clock
-  /** By the index before their first entry. */
+  /** The cached frames, keyed by the index that precedes their first entry. */
   private readonly frames = new Map<number, EntriesFrame>()
 
   constructor(world: Pick<World, 'timers' | 'clock'>) {
@@ -62,14 +68,17 @@ export class CommittedMetadata {
     this.history.reset(index)
   }
 
-  /** The state at this call. */
+  /** Returns a snapshot of the current state, in parts. */
   snapshotParts(): IterableIterator<Uint8Array> {
     return this.state.snapshotParts(LIMITS.snapshotTurnRecords)
   }
 
   /**
-   * The snapshot that other brokers are getting, as long as the history has the entries after it. Otherwise a new one. Only a starting broker
-   * gets one that was kept: another may have a newer image that it must replace, and would reject the kept one again and again.
+   * Returns the snapshot that is already being sent to other brokers, if the history still continues from it, or else a
+   * new one.
+   *
+   * An idle cached snapshot is reused only for a starting broker. A running broker may have a newer image, and would
+   * reject it repeatedly.
    */
   joinSnapshot({ isStarting }: { readonly isStarting: boolean }): SharedSnapshot {
     if (!isStarting) this.sharedUntilUs = -Infinity
@@ -86,7 +95,7 @@ export class CommittedMetadata {
     else this.sharedUntilUs = this.clock.monotonicUs() + KEPT_SNAPSHOT.us
   }
 
-  /** The next entries for a broker that has those up to `index`. */
+  /** Returns the next frame for a broker that has all entries up to `index`. */
   frameAfter(index: number): EntriesFrame {
     const known = this.frames.get(index)
     if (known !== undefined) return known
@@ -98,14 +107,20 @@ export class CommittedMetadata {
     return frame
   }
 
-  /** A new snapshot is worth its encoding once the entries after the old one are more work for a broker than the snapshot itself. */
+  /**
+   * Drops an unused snapshot once it expires, or once replaying the later entries would cost a broker more than loading
+   * a new snapshot.
+   */
   private dropUnusedSnapshot(): void {
     if (this.shared === null || this.shared.readers > 0) return
     const isOutdated = this.shared.laterChanges > this.state.partitionCount
     if (isOutdated || this.clock.monotonicUs() > this.sharedUntilUs) this.shared = null
   }
 
-  /** Twice as much while brokers get a snapshot, so that they do not need another one after it. */
+  /**
+   * The size limit of the entry history. It doubles while a snapshot is being sent, so that its receivers do not need a
+   * second snapshot.
+   */
   private get historyBytes(): number {
     const usual = Math.max(
       LIMITS.metadataHistoryBytes,

@@ -32,7 +32,7 @@ export interface ControllerConfig {
   readonly takeoverMs?: number
   /** The cluster id is known now and must be written into the node's directories. Called again with the same id after a restart. */
   readonly clusterFormed: (clusterId: Uuid) => void
-  /** Is called when this node has applied the finalization of its cluster, and again after each restart. */
+  /** Called when this node has applied the cluster's upgrade finalization, and again after each restart. */
   readonly finalized?: () => void
 }
 
@@ -59,9 +59,12 @@ export interface Controller {
   stop(done: Done<void>): void
 }
 
-/** After a rejected proposal, how long to wait before this node decides again if it is still the leader. */
+/**
+ * After a rejected proposal, how long this node waits before it resumes as active controller, if it is still the Raft
+ * leader.
+ */
 const RETRY_US = 100_000
-/** The response to brokers of older releases once the controllers were changed. */
+/** The refusal sent to brokers that are too old to follow a dynamic change of the controllers. */
 const OUTDATED: ControllerFrame = {
   kind: 'registrationRefused',
   error: ErrorCode.UNSUPPORTED_VERSION,
@@ -89,7 +92,7 @@ class ControllerNode implements Controller, QuorumListener {
   private readonly state: CommittedMetadata
   private activeController: ActiveController | null = null
   private leadershipState: Leadership = { kind: 'other', term: 0, leader: null }
-  /** The last leader that this node knows of. During an election there is none. */
+  /** The most recent known leader. It is remembered because there is no current leader during an election. */
   private previousLeader: number | null = null
   private reportedLevel: number | null = null
   private stopped = false
@@ -98,7 +101,8 @@ class ControllerNode implements Controller, QuorumListener {
     this.world = world
     this.config = config
     this.state = new CommittedMetadata(world)
-    // An entry that raises the level must not be sent to an older controller, even before it is committed.
+    // Use the uncommitted image, because an entry that raises the metadata level must never be sent to an older
+    // controller.
     const oldestReader = (): number => metadataLevel(this.activeController?.image ?? this.state.image)
     this.quorum = makeQuorum(world, { ...config.quorum, oldestReader }, this)
   }
@@ -232,7 +236,7 @@ class ControllerNode implements Controller, QuorumListener {
     this.activeController.start()
   }
 
-  /** Committed entries must be applicable. If one is not, this release is older than the one that wrote it, or has a bug. */
+  /** Stops the node when a committed entry cannot be applied. Either a newer release wrote it, or there is a bug. */
   private cannotApply(error: unknown): void {
     this.world.fatal('broken-invariant', error)
   }
@@ -252,8 +256,8 @@ class ControllerNode implements Controller, QuorumListener {
   }
 
   /**
-   * The quorum rejected an entry. Usually this node is no longer the leader, and learns it next. If it still is, it discards its decisions
-   * and starts again from the committed metadata when that includes all of its entries.
+   * Handles an entry that the quorum rejected, which usually means that this node is about to lose leadership. If it
+   * remains leader, it discards its uncommitted state and resumes once all of its proposed entries are committed.
    */
   private rejected(term: number, proposedIndex: number): void {
     this.resign(null)

@@ -1,38 +1,41 @@
 import { LIMITS, type Timer, type Timers } from '@millrace/base'
 
-/** Something that needs the controller's state for itself. */
+/** A unit of work that needs exclusive access to the controller's state. */
 export interface Task {
-  /** Does a bounded amount of work. Returns whether there is more, which is done in a later turn and before any other task. */
+  /**
+   * Does a bounded amount of work, and returns whether more remains. The rest runs in a later event loop turn, before
+   * any other task.
+   */
   run(): boolean
   /** Called instead of `run` if the controller resigns. */
   dropped(): void
-  /** The size of the request, while it waits. */
+  /** The memory that the request uses while it is queued. */
   readonly bytes: number
 }
 
-/** Who waits for a task. Urgent ones overtake all that have not begun. */
+/** The queue that a task belongs to. Urgent tasks run before all tasks that have not started. */
 export type TaskKind = 'urgent' | 'broker' | 'client'
 
 export interface DecisionQueueDeps {
   readonly timers: Timers
-  /** A counter of the work of all decisions, in partitions. */
+  /** Returns the total work done so far, measured in partitions. */
   work(): number
-  /** Whether a task that has more to do must wait until `resume` is called. */
+  /** Whether an unfinished task must pause until `resume` is called. */
   mustWait(): boolean
 }
 
 /**
- * Runs tasks one at a time, and only so many in one turn of the event loop that timers and I/O are not delayed. A task runs at once if
- * nothing waits, which is the rule in a small cluster.
+ * Runs the controller's tasks one at a time, limiting the work per event loop turn so that timers and I/O are not
+ * delayed. If the queue is empty, as is usual in a small cluster, a task runs immediately.
  *
- * Tasks of one kind run in order. While those of brokers and of clients both wait, each kind gets half of the work. Otherwise the creation of
- * a topic would wait for the shutdowns of a whole rack.
+ * Tasks of the same kind run in order. When broker and client tasks are both waiting, each kind gets half of the work.
+ * Otherwise a topic creation could wait for a whole rack to shut down.
  */
 export class DecisionQueue {
   /** The bytes of the waiting tasks. */
   bytes = 0
   private readonly deps: DecisionQueueDeps
-  /** The task that has begun, and those that it has added. */
+  /** The task in progress, and the follow-up tasks that it has added. */
   private readonly begun: Task[] = []
   private readonly waiting: Readonly<Record<TaskKind, Task[]>> = { urgent: [], broker: [], client: [] }
   /** The kind of the task that began last. */
@@ -40,7 +43,7 @@ export class DecisionQueue {
   /** The work done for each kind since the broker queue or the client queue was last empty. */
   private readonly served: Record<TaskKind, number> = { urgent: 0, broker: 0, client: 0 }
   private isRunning = false
-  /** The counter of work at the beginning of this turn; null if nothing ran in it yet. */
+  /** The work counter at the start of this event loop turn, or null if nothing has run in it yet. */
   private turnStart: number | null = null
   private tasksInTurn = 0
   private next: Timer | null = null
@@ -63,14 +66,14 @@ export class DecisionQueue {
     if (!isBusy) this.run(this.take())
   }
 
-  /** Adds a task on behalf of the running one, so that no other comes between them. Otherwise the same as `add`. */
+  /** Adds a task that runs directly after the current one. If no task is running, this is the same as `add`. */
   follow(task: Task, { mayRunNow }: { readonly mayRunNow: boolean }): void {
     if (!this.isRunning || this.ended) return this.add(task)
     if (mayRunNow && this.begun.length === 0) this.step(task)
     else this.begun.push(task)
   }
 
-  /** Continues in the next turn, if anything can. */
+  /** Schedules the queue to continue in the next event loop turn, if it has runnable tasks. */
   resume(): void {
     if (this.ended || this.next !== null || !this.hasTasks || this.isBlocked) return
     this.next = this.deps.timers.after(0, () => {

@@ -1,25 +1,34 @@
 import { LIMITS, type Timer, TurnBudget, type World } from '@millrace/base'
 
-/** A connection reports that it is writable again only after it was full, which takes too long. So it is checked at this interval. */
+/**
+ * How often a backed-up connection is polled. Its drain event fires only after it has filled up completely, which is
+ * too slow.
+ */
 const CHECK_INTERVAL_US = 2000
-/** How long a snapshot transfer keeps its slot while others wait. An eighth of 1 Gbit/s carries 150 MB in this time. */
+/**
+ * How long a snapshot transfer keeps its slot while others are waiting. That is enough for 150 MB at an eighth of 1
+ * Gbit/s.
+ */
 const TRANSFER_DEADLINE_US = 10_000_000
 
 interface Sender {
   pump(): void
-  /** Its snapshot transfer has passed the deadline, and continues after those that wait. */
+  /** Called when this sender's snapshot transfer has exceeded its deadline and moves to the back of the queue. */
   overtaken(): void
 }
 
-/** Limits what the feeds of all brokers send in one turn. Those that have more continue in the order in which they stopped. */
+/**
+ * Limits how much metadata is sent to all brokers in one event loop turn. Feeds with more to send resume in the order
+ * in which they were paused.
+ */
 export class FeedScheduler {
   readonly budget: TurnBudget
   private readonly world: Pick<World, 'timers' | 'clock'>
   private readonly ready = new Set<Sender>()
   private readonly full = new Set<Sender>()
-  /** Those that are sending a snapshot, with their deadlines. */
+  /** The senders that are transferring a snapshot, with their deadlines. */
   private readonly transfers = new Map<Sender, number>()
-  /** Those that wait to begin or continue one, in order. */
+  /** The senders that are waiting to start or resume a snapshot transfer, in order. */
   private readonly waiting = new Set<Sender>()
   private check: Timer | null = null
 
@@ -28,12 +37,12 @@ export class FeedScheduler {
     this.budget = new TurnBudget(world.timers, LIMITS.metadataSendBytes, () => this.resume())
   }
 
-  /** The budget is spent. */
+  /** Resumes the sender in a later turn, because this turn's budget is spent. */
   awaitTurn(sender: Sender): void {
     this.ready.add(sender)
   }
 
-  /** The connection is full. */
+  /** Resumes the sender once its connection has drained. */
   awaitDrain(sender: Sender): void {
     this.full.add(sender)
     this.check ??= this.world.timers.after(CHECK_INTERVAL_US, () => {
@@ -46,8 +55,10 @@ export class FeedScheduler {
   }
 
   /**
-   * Whether it is this sender's turn to send a snapshot; otherwise it is resumed when it is. Hundreds of transfers at once would delay Raft's
-   * messages until the controller fails over, which restarts them all.
+   * Whether this sender may transfer a snapshot now. If not, it is resumed when a slot frees up.
+   *
+   * Hundreds of concurrent transfers would delay Raft messages and cause a controller failover, which would restart
+   * them all.
    */
   mayTransfer(sender: Sender): boolean {
     if (this.transfers.has(sender)) return true
@@ -76,7 +87,10 @@ export class FeedScheduler {
     this.transfers.set(sender, this.world.clock.monotonicUs() + TRANSFER_DEADLINE_US)
   }
 
-  /** Only a full connection makes a transfer slow, so the deadline needs no timer of its own. A paused transfer keeps its position. */
+  /**
+   * Pauses overdue transfers if others are waiting. They later resume where they stopped. No separate timer is needed,
+   * because a slow transfer has a full connection, which is already being polled.
+   */
   private pauseOverdueTransfers(): void {
     if (this.waiting.size === 0) return
     const nowUs = this.world.clock.monotonicUs()

@@ -1,14 +1,13 @@
 import { DETACHED_OVERHEAD_BYTES, detachedBytes, firstIndex, trackRetained } from '@millrace/base'
 import { compressMetadata } from '@millrace/rpc'
 
-/** A committed entry. */
 export interface CommittedEntry {
   readonly index: number
   readonly term: number
   readonly payload: Uint8Array
 }
 
-/** The newest committed entries. With them a broker that was disconnected does not need a snapshot. */
+/** The most recent committed entries, which let a reconnecting broker catch up without a snapshot. */
 export class History {
   private maxBytes: number
   private entries: CommittedEntry[] = []
@@ -27,7 +26,7 @@ export class History {
     }))
   }
 
-  /** `maxBytes` replaces the limit. */
+  /** Appends an entry. If given, `maxBytes` becomes the new size limit. */
   push({ index, term, payload }: CommittedEntry, maxBytes: number = this.maxBytes): void {
     this.maxBytes = maxBytes
     this.entries.push({ index, term, payload: detachedBytes(payload) })
@@ -35,7 +34,7 @@ export class History {
     if (this.bytes > this.maxBytes && this.entries.length > 1) this.trim()
   }
 
-  /** A snapshot at this index replaced all entries before it. */
+  /** Clears the history after a snapshot at `index` has been loaded. */
   reset(index: number): void {
     this.entries = []
     this.compressed.clear()
@@ -68,7 +67,7 @@ export class History {
     return found
   }
 
-  /** An entry of this history as it is sent. It is compressed for the first broker that needs it. */
+  /** Returns an entry in its wire form. It is compressed on first use and then cached. */
   toWire({ index, term, payload }: CommittedEntry): CommittedEntry & { readonly compressed: boolean } {
     const known = this.compressed.get(index)
     const compressed = known ?? compressMetadata(payload)

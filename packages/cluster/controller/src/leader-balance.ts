@@ -14,12 +14,12 @@ const INTERVAL = 'leader.imbalance.check.interval.seconds'
 const QUICK_CHECK_US = 5_000_000
 
 /**
- * Returns leaderships to the preferred leaders at the configured interval. Unless an operator has set that interval, a broker that lacks
- * many leaderships, as after a restart, gets them as its replicas catch up.
+ * Moves leadership back to the preferred leaders periodically. If the interval is left at its default, a broker that is
+ * missing many leaderships, as after a restart, regains them as soon as its replicas catch up.
  */
 export class LeaderBalance {
   private readonly deps: LeaderBalanceDeps
-  /** The brokers that lacked many leaderships since the last check of all brokers. */
+  /** The brokers found to be missing many of their leaderships since the last full check. */
   private readonly returning = new Set<number>()
   private periodic: Timer | null = null
   private quick: Timer | null = null

@@ -17,7 +17,10 @@ export interface LivenessActions {
   fence(brokerId: number, brokerEpoch: number, reason: string): void
   /** Closes the connection of a broker that was silent for a whole session. */
   closeSession(brokerId: number, reason: string): void
-  /** Each broker that was unfenced at the start has connected or was found dead. Called once, within a session timeout. */
+  /**
+   * Called once every initially unfenced broker has either connected or been found dead, which takes at most a session
+   * timeout.
+   */
   allAccountedFor(): void
 }
 
@@ -26,7 +29,7 @@ interface BrokerLiveness {
   readonly incarnationId: string
   connected: boolean
   silentUs: number
-  /** How long it has had no connection and responded to no probe. */
+  /** How long the broker has been disconnected without answering any probe. */
   lostUs: number
   probing: boolean
   grace: Timer | null
@@ -34,23 +37,26 @@ interface BrokerLiveness {
 
 const TICKS_PER_SESSION = 18
 /**
- * The delay before the next probe, which doubles each time. A process that is exiting may still accept connections when its own ones are
- * already broken.
+ * The initial delay between probes, which doubles each time. One probe is not enough, because an exiting process may
+ * briefly keep accepting connections.
  */
 const PROBE_AGAIN_MS = 10
-/** A broker that responds to no probe for this long is dead; one whose process is only paused still responds. */
+/** A broker that answers no probe for this long is considered dead. A paused process still accepts probes. */
 const LOST_US = 2_500_000
-/** Messages that arrived while this node was blocked are handled within this time. */
+/** How long to wait for messages that queued up while this node was blocked. */
 const PENDING_INPUT_US = 10_000
 
 /**
- * Decides which brokers are alive. A broker is fenced if nothing listens at its address any more (its process is dead), if it has no
- * connection and responds to no probe for a while (its container or machine is gone, so nothing can refuse the connection), or if it was silent
- * for a whole session. A broken connection alone is no reason: the same incarnation may reconnect, and is probed in the meantime.
- * Fencing a broker is always safe.
+ * Decides which brokers are alive. Fencing is always safe, and a broker is fenced if:
  *
- * Time is counted in ticks. A late tick, after a pause of this node, counts once. Before a silent broker is fenced, its waiting messages
- * are handled.
+ * - its address refuses connections (the process is dead),
+ * - it is disconnected and probes keep timing out (the container or machine is gone), or
+ * - it has been silent for a whole session timeout.
+ *
+ * A broken connection alone is not enough, because the broker may reconnect. It is probed in the meantime.
+ *
+ * Time is counted in ticks, so that a pause of this node counts as a single tick. Pending messages are processed before
+ * a silent broker is fenced.
  */
 export class Liveness {
   private readonly world: World
@@ -59,7 +65,7 @@ export class Liveness {
   private readonly brokers = new Map<number, BrokerLiveness>()
   /** The brokers that lost their connection, and have neither reconnected nor been fenced. */
   private readonly disconnectedBrokers = new Set<number>()
-  /** The brokers of the previous controller that have neither connected nor been found dead. */
+  /** The brokers inherited from the previous controller that have not yet connected or been found dead. */
   private readonly awaited = new Set<number>()
   private readonly tickUs: number
   private tick: Timer | null = null
@@ -87,7 +93,10 @@ export class Liveness {
     this.disconnectedBrokers.delete(brokerId)
   }
 
-  /** Starts with the brokers of the metadata. The node of `previousLeader` may be dead, so it is probed at once. */
+  /**
+   * Starts watching the brokers in the metadata. The previous controller's node may be dead, so it is probed
+   * immediately.
+   */
   start(previousLeader: number | null): void {
     for (const broker of this.actions.image.brokers.values())
       if (!broker.fenced) this.brokers.set(broker.id, newLiveness(broker.incarnationId, false))
@@ -140,8 +149,8 @@ export class Liveness {
   }
 
   /**
-   * Whether a new incarnation must wait because the registered one may still be alive. Without a connection the old one is treated as dead only
-   * if the new one listens at the same address.
+   * Whether the registered incarnation may still be alive, so that a new one must wait. A disconnected incarnation is
+   * presumed dead only if the new one has the same address.
    */
   mayBeAlive(registered: BrokerImage, newAddress: Address | undefined): boolean {
     const broker = this.brokers.get(registered.id)

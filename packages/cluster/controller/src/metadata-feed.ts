@@ -9,7 +9,7 @@ import type { SharedSnapshot } from './shared-snapshot.ts'
 
 interface FedBroker {
   readonly log: Logger
-  /** It had no broker epoch when it connected. */
+  /** Whether the broker is starting, meaning that it had no broker epoch when it connected. */
   readonly isStarting: boolean
 }
 
@@ -24,7 +24,10 @@ export class MetadataFeed {
   private readsCompressed = false
   /** The index of the last sent entry; null before the broker registered, and -1 while it needs a snapshot. */
   private sent: number | null = null
-  /** Kept until the entries after it were sent too, because the history keeps more while a snapshot has readers. */
+  /**
+   * The snapshot being sent. It is held until the following entries are sent too, because the history retains extra
+   * entries while a snapshot has readers.
+   */
   private snapshot: SharedSnapshot | null = null
   private sentChunks = 0
   /** The last committed index that was sent. */
@@ -41,16 +44,17 @@ export class MetadataFeed {
     return this.sent ?? -1
   }
 
-  /** The broker has the state at `appliedIndex`; if that is negative, it has none. */
+  /** Starts sending metadata after the broker's `appliedIndex`, which is negative if it has none. */
   start({ appliedIndex, version }: Register): void {
     this.readsCompressed = supports(version, 'compressedMetadata')
-    // The snapshot of another controller may end at a later entry without records.
+    // The broker can be ahead of our image, because another controller's snapshot may end at a later entry that has no
+    // records. It then gets a snapshot.
     const known = appliedIndex >= 0 && appliedIndex <= this.committed.index
     this.sent = known ? appliedIndex : -1
     this.pump()
   }
 
-  /** Sends all that the connection and this turn have capacity for, and the rest later. */
+  /** Sends as much as the connection and this turn's budget allow, and schedules the rest. */
   pump(): void {
     const { turns, history } = this.committed
     while (this.sent !== null && !this.isCurrent) {
@@ -72,14 +76,13 @@ export class MetadataFeed {
     this.broker.log.warn({ sentChunks: this.sentChunks }, event)
   }
 
-  /** The connection closed. */
   stop(): void {
     this.sent = null
     this.leaveSnapshot()
     this.committed.turns.forget(this)
   }
 
-  /** A broker that has all entries is still sent the committed index once. */
+  /** Whether the broker has been sent all entries and the latest committed index. */
   private get isCurrent(): boolean {
     const { index } = this.committed
     return this.sent === index && this.sentCommitted === index
@@ -113,7 +116,7 @@ export class MetadataFeed {
     this.sentCommitted = this.committed.index
   }
 
-  /** Other feeds send the same bytes, so the stream must copy them. */
+  /** Sends a frame. The stream must copy it, because other feeds share the same bytes. */
   private send(shared: Uint8Array): void {
     const frame = this.readsCompressed ? shared : withoutCompression(shared)
     this.stream.sendParts([frame])
@@ -122,14 +125,17 @@ export class MetadataFeed {
 }
 
 /**
- * Whether a broker has applied an entry that this leader has not committed. A leader that was replaced may only be behind. If a majority
- * confirms the leadership afterwards, the controllers have lost that entry, and may have used its index again, even in the same term.
+ * Whether a broker has applied an entry that this leader has not committed.
+ *
+ * That may only mean that this leader is stale. But if a majority then confirms its leadership, the controllers have
+ * lost the entry, and may have reused its index, even in the same term.
  */
 export function hasUnknownEntry(frame: Register, quorum: Quorum, history: History): boolean {
   const { appliedIndex, appliedTerm, appliedChecksum } = frame
   const { commitIndex, term } = quorum.status
   if (appliedIndex < 0) return false
-  // Not the index of the image: a snapshot of another controller may end at a later entry without records.
+  // Compare with the commit index, not the image's index: another controller's snapshot may end at a later entry that
+  // has no records.
   if (appliedIndex > commitIndex) return true
   if (appliedTerm === null) return false
   const entry = history.at(appliedIndex)

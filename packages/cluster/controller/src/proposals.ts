@@ -12,21 +12,26 @@ import { DecisionQueue, type TaskKind } from './decision-queue.ts'
 import type { Quorum } from './quorum/types.ts'
 
 /**
- * Gets the response when it is committed; `index` is the last entry on which it depends. Null: another controller takes over. Then `index` is that
- * of the entry with the decision, which the next controller may still commit, or {@link NOT_APPLIED}.
+ * Receives a response once it is committed. `index` is the last entry that it depends on.
+ *
+ * The response is null if another controller takes over. `index` is then the request's entry, which the next controller
+ * may still commit, or {@link NOT_APPLIED}.
  */
 export type ResponseCallback<R> = (response: R | null, index: number) => void
 
-/** The index of a null response when nothing was written, so that the request can be retried. */
+/** The `index` that accompanies a null response if nothing was written, so the request is safe to retry. */
 export const NOT_APPLIED = -1
 
-/** Called when the quorum rejects an entry although this node was the leader. `proposedIndex` is that of the last accepted one. */
+/**
+ * Called when the quorum rejects an entry that this node proposed as leader. `proposedIndex` is the index of the last
+ * accepted entry.
+ */
 export type Rejected = (proposedIndex: number) => void
 
-/** The maximum size of one part of a decision. */
+/** The maximum encoded size of the records that one decision, or one part of it, may write. */
 const DECISION_BYTES = 14 * 1024 * 1024
 
-/** The records of a decision are too large for one entry. Nothing was decided. */
+/** Thrown when a request's records do not fit into one Raft entry. Nothing was changed. */
 export class DecisionTooLarge extends Error {
   override readonly name = 'DecisionTooLarge'
 }
@@ -37,47 +42,51 @@ export interface ProposalsDeps {
   readonly machine: ControllerMachine
   readonly index: number
   readonly rejected: Rejected
-  /** Whether some node may run a release that knows no split decisions. */
+  /** Whether any node may run a release that does not support splitting a decision across entries. */
   hasOlderNodes(): boolean
 }
 
 export interface TurnOptions {
   readonly bytes?: number
   readonly kind?: TaskKind
-  /** Called instead of `run` if this controller resigns before. */
+  /** Called instead of `run` if this controller resigns first. */
   readonly dropped?: () => void
 }
 
 export interface SubmitOptions {
-  /** Called as soon as the image has the whole decision. */
+  /** Called as soon as all of the request's changes are in the uncommitted image. */
   readonly decided?: () => void
   /** Called instead of the response if the request fails in a later turn, before it has written anything. */
   readonly failed?: (error: unknown) => void
 }
 
-/** A request from its submission to its last part. */
+/** A request in progress. A large request is processed in several parts. */
 interface Submitted<K extends RequestKind> extends SubmitOptions {
   readonly request: RequestOf<K>
   readonly callback: ResponseCallback<ResponseOf<K>>
   parts: SplitDecision<ResponseOf<K>> | null
-  /** How many of its parts had records. */
+  /** The number of parts that have written records so far. */
   written: number
 }
 
 interface Waiting {
   readonly index: number
-  /** False while it waits for a round of heartbeats, because its turn proposed no entry. */
+  /**
+   * False while the response waits for a heartbeat round to confirm leadership, which is needed if its turn proposed no
+   * entry.
+   */
   isConfirmed: boolean
   readonly run: (committed: boolean) => void
 }
 
 /**
- * Gives requests to the machine, proposes the records of one turn together in as few entries as possible, and sends each response when the
- * last record on which it depends is committed. A split decision takes one turn for each part, and the others wait in a
- * {@link DecisionQueue}. The records of one part are never split.
+ * Passes requests to the controller's state machine and proposes the resulting records, batching each event loop turn
+ * into as few Raft entries as possible. A response is sent once the records that it depends on are committed.
  *
- * No response is sent before a majority has confirmed this leadership after the request came: by the commit of an entry that was proposed
- * after it, or else by a round of heartbeats. Otherwise a controller that was replaced during a process pause would respond from stale metadata.
+ * A large decision is split into atomic parts, one per turn, while other requests wait in a {@link DecisionQueue}.
+ *
+ * Every response also waits for a majority to confirm this leadership after the request arrived, by a later commit or a
+ * heartbeat round. Otherwise a controller that was replaced during a pause could respond with stale metadata.
  */
 export class Proposals {
   private readonly world: World
@@ -129,8 +138,8 @@ export class Proposals {
   }
 
   /**
-   * Calls `run` when the earlier requests of its kind are decided, so that it can build requests from the image. Those that it submits come next, and the
-   * first one begins at once.
+   * Calls `run` after the earlier requests of the same kind, so that it sees their effects in the image. Any requests
+   * that it submits run next, the first one immediately.
    */
   enqueue(run: () => void, options: TurnOptions = {}): void {
     const task = {
@@ -145,8 +154,8 @@ export class Proposals {
   }
 
   /**
-   * Decides when the earlier requests are decided; the response comes at the end of that turn at the earliest.
-   * If the decision begins at once, this throws {@link DecisionTooLarge}, and errors of the machine.
+   * Processes a request after the earlier ones. The response comes at the end of that event loop turn or later. If
+   * processing starts immediately, this can throw {@link DecisionTooLarge} or a state machine error.
    */
   submit<K extends RequestKind>(
     request: RequestOf<K>,
@@ -164,7 +173,10 @@ export class Proposals {
     isLater = true
   }
 
-  /** Gives a response that needs no decision, without waiting for the queue. Like any other it waits for what was proposed before. */
+  /**
+   * Sends a response that changes nothing, bypassing the queue. Like any response, it waits for earlier proposals to
+   * commit.
+   */
   respondUnqueued<R>(response: R, callback: ResponseCallback<R>): void {
     if (this.ended) return this.world.timers.endOfTurn(() => callback(null, NOT_APPLIED))
     this.undecided.push((committed, index) => (committed ? callback(response, index) : callback(null, NOT_APPLIED)))
@@ -177,7 +189,10 @@ export class Proposals {
     this.queue.resume()
   }
 
-  /** Calls `run` with true when a majority has confirmed this leadership after this call, or with false when it has ended. */
+  /**
+   * Calls `run(true)` once a majority confirms that this node is still the leader, or `run(false)` if it loses
+   * leadership.
+   */
   confirm(run: (leads: boolean) => void): void {
     if (this.ended) return this.world.timers.endOfTurn(() => run(false))
     this.unconfirmed.add(run)
@@ -195,14 +210,14 @@ export class Proposals {
     this.waiting = []
     this.undecided = []
     this.discard()
-    // Those that wait for an entry know its index themselves.
+    // NOT_APPLIED is only a default. Callbacks whose records were proposed report their own entry's index.
     for (const run of lost) run(false, NOT_APPLIED)
     this.queue.end()
   }
 
   /**
-   * The submitter cannot catch an error in a later turn. Unless it can be notified that nothing was decided, the controller starts again from the
-   * committed metadata, as if it had failed here.
+   * Processes a part in a later turn, where the submitter cannot catch errors. If an error cannot be reported as
+   * "nothing changed", the controller resigns and restarts from the committed metadata.
    */
   private decideOrResign<K extends RequestKind>(submitted: Submitted<K>): boolean {
     try {
@@ -214,14 +229,14 @@ export class Proposals {
         return false
       }
       this.world.log.error({ request: submitted.request.kind, error }, 'the controller failed to complete a decision')
-      // The broker must not send the request again.
+      // Report an unknown outcome, so that the broker does not resend the request.
       submitted.callback(null, this.lastIndex)
       this.resign()
       return false
     }
   }
 
-  /** Returns whether there are more parts. */
+  /** Processes the next part of a request. Returns whether more parts remain. */
   private decidePart<K extends RequestKind>(submitted: Submitted<K>): boolean {
     this.isDeciding = true
     try {
@@ -248,7 +263,7 @@ export class Proposals {
     response: ResponseOf<K>,
   ): void {
     const { request, callback } = submitted
-    // The broker epoch is the index of the registration's entry. So this entry is proposed at once and contains nothing else.
+    // A registration gets its own entry, proposed immediately, because the entry's index becomes the broker epoch.
     const alone = request.kind === 'registerBroker' && records.length > 0
     if (!this.stage(submitted, records, alone)) return this.respondLost(submitted)
     const changes = submitted.written > 0
@@ -263,14 +278,17 @@ export class Proposals {
     submitted.decided?.()
   }
 
-  /** Adds the records of a part to the next entry, and replays them. False if this controller has resigned. */
+  /**
+   * Adds a part's records to the next entry and applies them to the uncommitted image. Returns false if this controller
+   * has resigned.
+   */
   private stage<K extends RequestKind>(
     submitted: Submitted<K>,
     records: readonly MetadataRecord[],
     alone: boolean,
   ): boolean {
     if (records.length === 0) return !this.ended
-    // The records are encoded before they are replayed, so that nothing is replayed that cannot be proposed.
+    // Encode the records first, so that we never apply records that cannot be proposed.
     const run = encodeRecords(records)
     if (run.length > DECISION_BYTES)
       throw new DecisionTooLarge(

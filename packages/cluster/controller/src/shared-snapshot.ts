@@ -1,18 +1,21 @@
 import { concatBytes, LIMITS } from '@millrace/base'
 import { compressMetadata, ControllerFrame } from '@millrace/rpc'
 
-/** A snapshot as the frames that brokers get. It is encoded once, as far as its fastest reader has come. */
+/**
+ * A metadata snapshot, encoded as frames that all receiving brokers share. It is encoded lazily, at the pace of its
+ * fastest reader.
+ */
 export class SharedSnapshot {
   readonly index: number
   readers = 0
-  /** The changed partitions in the entries after it. */
+  /** The number of partition changes committed since this snapshot. */
   laterChanges = 0
   private readonly term: number
   private readonly frames: Uint8Array[] = []
   private parts: Iterator<Uint8Array> | null
-  /** The part after the encoded ones. Only with it is it known whether a frame is the last one. */
+  /** The next part to encode. This lookahead shows whether the current frame is the last. */
   private next: IteratorResult<Uint8Array>
-  /** Encoded bytes that do not fill a frame. */
+  /** Leftover encoded bytes that do not fill a frame yet. */
   private rest: Uint8Array = new Uint8Array(0)
 
   constructor(index: number, term: number, parts: Iterator<Uint8Array>) {
@@ -26,7 +29,7 @@ export class SharedSnapshot {
     return this.parts === null
   }
 
-  /** Null if it is not encoded yet. The bytes must not be modified. */
+  /** Returns a frame, or null if it is not encoded yet. The bytes must not be modified. */
   frame(number: number): Uint8Array | null {
     return this.frames[number] ?? null
   }
@@ -35,7 +38,7 @@ export class SharedSnapshot {
     return this.isComplete && frames === this.frames.length
   }
 
-  /** The work of one turn. */
+  /** Encodes the next part, which is one event loop turn's worth of work. */
   encodePart(): void {
     if (this.parts === null) return
     if (this.next.done !== true) {

@@ -12,8 +12,8 @@ interface TierDeps {
 }
 
 /**
- * Records a broker's location of remote storage, unless the metadata has it for both the broker and the cluster. Heartbeats repeat this,
- * because the cluster may be waiting for the upgrade or removal of another node.
+ * Records a broker's remote storage location, unless the metadata already has it for both the broker and the cluster.
+ * Every heartbeat retries this, because the cluster may be waiting for another node's upgrade or removal.
  */
 export function locateTier({ quorum, machine: { image }, proposals }: TierDeps, session: BrokerSession): void {
   const { brokerId, tierLocation: location } = session
@@ -25,7 +25,10 @@ export function locateTier({ quorum, machine: { image }, proposals }: TierDeps, 
   })
 }
 
-/** There is no response if another controller takes over. The broker then sends the request to that one. */
+/**
+ * Commits a broker's tiered storage changes. On a controller failover there is no response, and the broker resends the
+ * request.
+ */
 export function commitTiers(
   { proposals }: TierDeps,
   session: BrokerSession,

@@ -37,7 +37,7 @@ export class Cluster {
           heartbeatMs: 100,
           snapshotMaxBytes: 1,
         },
-        // The fake brokers are of the first release, unless a test gives them another version.
+        // Do not finalize the cluster, because the fake brokers act as the oldest release by default.
         properties: new Map(Object.entries({ 'finalize.new.cluster': 'false', ...properties })),
         sessionTimeoutMs: 9000,
         clusterFormed: (id) => this.formed.push(id),
@@ -81,7 +81,7 @@ let incarnations = 0
 export class FakeBroker extends SimpleBroker {
   readonly frames: ControllerFrame[] = []
   closed: string | null = null
-  /** Messages wait in the connection, as in a slow network. */
+  /** While true, messages are held in the connection, as on a slow network. */
   stalled = false
   private readonly cluster: Cluster
   private handler: PeerHandler | null = null

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { LIMITS } from '@millrace/base'
 import { DecisionQueue, type TaskKind } from '../src/decision-queue.ts'
 
-/** Adds all tasks at once, and returns their names in the order in which they end. A task of 0 turns is short. */
+/** Queues all tasks at once, and returns their names in completion order. A task with 0 turns is a short task. */
 function orderOf(tasks: readonly (readonly [name: string, kind: TaskKind, turns: number])[]): string {
   const time = new VirtualTime({ startMs: 0 })
   const ended: string[] = []

@@ -433,7 +433,7 @@ describe('a controller that loses leadership', () => {
       ErrorCode.NOT_CONTROLLER,
       ErrorCode.NOT_CONTROLLER,
     ])
-    // Older releases send -1 also when the outcome is unknown.
+    // Index 0 tells the broker that a retry is safe. Older releases send -1 even if the outcome is unknown.
     expect(broker.last('forwardReply')?.index).toBe(0)
   })
 
@@ -460,7 +460,7 @@ describe('a controller that loses leadership', () => {
     quorum.accepts = false
     broker.forward(CreateTopicsApi, 7, creation('refused'))
     quorum.accepts = true
-    // Raft commits an entry before the end of the turn in which it is applied.
+    // Simulate the moment when Raft has committed an entry but has not applied it yet.
     quorum.commitIndex = quorum.index
     cluster.time.pass(200)
     quorum.commit()

@@ -1,9 +1,12 @@
 import type { Address, Peers } from '@millrace/base'
 import type { VirtualTime } from '@millrace/sim-world'
 
-/** The peers of a controller that nobody connects to: it probes the addresses of brokers, and the test decides what each probe finds. */
+/**
+ * A fake network for the controller's liveness probes. The test sets each probe's result, and there are no incoming
+ * connections.
+ */
 export class Dials implements Peers {
-  /** By host and port; `alive` if absent. */
+  /** The probe result for each `host:port`. Defaults to `alive`. */
   readonly answers = new Map<string, 'refused' | 'alive' | 'unknown'>()
   readonly asked: string[] = []
   private readonly time: VirtualTime

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { MetadataLoader } from '../../broker/src/controller-link/metadata-loader.ts'
 import { Cluster, FakeBroker } from './cluster.ts'
 
-/** What a real broker says of its metadata after the frames that this one has got. */
+/** Returns the metadata position that a real broker would report after receiving this fake broker's frames. */
 function positionOf(broker: FakeBroker, { log, time }: Cluster): MetadataLoader['position'] {
   const feed = new MetadataLoader(
     createImage(),
@@ -15,7 +15,7 @@ function positionOf(broker: FakeBroker, { log, time }: Cluster): MetadataLoader[
   return feed.position
 }
 
-/** A controller with a broker, after the creation of these topics. */
+/** Starts a controller with one broker, and creates these topics. */
 function after(topics: readonly string[]): { cluster: Cluster; position: MetadataLoader['position'] } {
   const { cluster, brokers } = Cluster.led([1])
   const [broker] = brokers as [FakeBroker]

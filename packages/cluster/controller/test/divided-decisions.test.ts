@@ -36,7 +36,7 @@ function leaders({ controller }: Cluster): readonly number[] {
 
 const all = (leader: number): readonly number[] => Array.from({ length: PARTITIONS }, () => leader)
 
-/** From now on entries are committed only on request. Commits `count` of them. */
+/** Switches to manual commits, and commits `count` entries. */
 function commitParts({ quorum, time }: Cluster, count: number): void {
   quorum.delayMs = null
   for (let part = 0; part < count; part++) {
@@ -46,7 +46,7 @@ function commitParts({ quorum, time }: Cluster, count: number): void {
   time.pass(1)
 }
 
-/** The `living` brokers connect to the next controller. */
+/** Fails over to a new controller, and reconnects the `living` brokers to it. */
 function failOver({ quorum, time }: Cluster, living: readonly FakeBroker[] = []): void {
   quorum.follow(null)
   time.pass(1)
@@ -64,7 +64,7 @@ describe('brokers that die together', () => {
   test('lose their leaderships once, by records that name no partition but the first', () => {
     const { cluster, brokers } = large([1, 2, 3])
     const before = cluster.quorum.entries.length
-    // The third one stays alive, and the sessions of the others expire in the same tick.
+    // Keep broker 3 alive, so that only the other two sessions expire, in the same tick.
     for (let second = 0; second < 10; second++) {
       brokers[2].heartbeat()
       cluster.time.pass(1000)
@@ -160,7 +160,8 @@ describe('while a long decision is made', () => {
     started.register(CURRENT)
     cluster.time.pass(3020)
     expect(started.frames).toMatchObject(Array.from({ length: 3 }, () => ({ kind: 'records', entries: [] })))
-    // A controller that may have been replaced must not hold on to the broker.
+    // A controller that cannot confirm its leadership must stop sending keep-alives, so that the broker looks for
+    // another.
     cluster.quorum.confirms = false
     cluster.time.pass(2000)
     expect(started.frames).toHaveLength(3)
@@ -206,9 +207,9 @@ describe('a request that turns out to be too large in a later turn', () => {
     set('share.auto.offset.reset', 'earliest'),
   ]
   const resources = [
-    // Visiting the partitions takes several turns.
+    // This change visits every partition, which makes the request span several turns.
     { resourceType: 2, resourceName: 't', configs: [set('min.insync.replicas', '1')] },
-    // Each record repeats the name.
+    // Long group names make the entry too large, because every record repeats the name.
     ...Array.from({ length: 160 }, (_, at) => ({
       resourceType: 32,
       resourceName: `${at}`.padEnd(32_000, 'g'),

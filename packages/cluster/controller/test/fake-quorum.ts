@@ -14,10 +14,10 @@ export class FakeQuorum implements Quorum {
   term = 0
   index = 0
   commitIndex = 0
-  /** Null: entries are committed only by `commit()`. */
+  /** The delay before a proposal is committed. If null, entries are committed only by `commit()`. */
   delayMs: number | null = 1
   accepts = true
-  /** Whether a majority answers this leader. */
+  /** Whether a majority confirms this node's leadership. */
   confirms = true
   readonly raft = null
   readonly controllers = []

@@ -9,7 +9,7 @@ import type { FakeBroker } from './cluster.ts'
 const TOPICS = Array.from({ length: 20 }, (_, i) => `t${i}`)
 const THROTTLED = 'leader.replication.throttled.replicas'
 
-/** A setting of the largest size, with another value for each number. */
+/** Returns a setting value of the maximum size that is different for each `number`. */
 const throttled = (number: number): string => `${number}:1${',0:1'.repeat(8190)}`
 
 const many = (replica: number, count: number): number[][] => Array.from({ length: count }, () => [replica])
@@ -117,7 +117,7 @@ describe('the metadata sent to a broker', () => {
     const [one, two] = brokers as [FakeBroker, FakeBroker]
     for (const topic of TOPICS) one.createTopic(topic, [[1]])
     two.stalled = true
-    // The controller keeps 16 MiB of entries.
+    // Write more than the 16 MiB of entries that the controller keeps.
     for (let i = 0; i < 30; i++) {
       throttle(one, throttled(i))
       two.heartbeat()
@@ -132,7 +132,7 @@ describe('the metadata sent to a broker', () => {
 })
 
 describe('brokers that start together', () => {
-  /** Five brokers whose connections are full in the middle of a snapshot, and a change after each one has registered. */
+  /** Registers five brokers whose connections stall in mid-snapshot. A topic is created after each registration. */
   function coldStart(partitions = 5): { cluster: Cluster; one: FakeBroker; late: FakeBroker[] } {
     const { cluster, brokers } = Cluster.led([1])
     const [one] = brokers as [FakeBroker]
@@ -193,7 +193,7 @@ describe('brokers that start together', () => {
       for (let second = 0; second < seconds; second++) {
         for (const broker of [one, ...late]) broker.sendHeartbeat({ wantFence: true })
         cluster.time.pass(1000)
-        // Each reads a few chunks a second, except for the last one.
+        // Each broker except the last reads a few chunks per second.
         for (const broker of late.slice(0, 4)) {
           broker.flow()
           broker.stalled = true

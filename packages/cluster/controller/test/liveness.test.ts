@@ -145,7 +145,7 @@ describe('a silent broker with an open connection', () => {
     }
     const usual = fencedAfter([])
     expect(usual).toBeLessThan(10_000)
-    // The session ends at a tick, 10 ms before the broker would be fenced.
+    // The session expires 10 ms before the fencing, so a heartbeat that arrives in between must still save the broker.
     expect(fencedAfter([usual - 5])).toBe(Number.POSITIVE_INFINITY)
   })
 })
@@ -195,7 +195,7 @@ describe('a new controller', () => {
   test('probes the node of the previous controller at once', () => {
     const { cluster } = pair()
     cluster.quorum.follow(1)
-    // During the election before this there is no leader.
+    // Simulate the leaderless election period before this node wins.
     cluster.quorum.follow(null)
     cluster.dials.answers.set('b1:9000', 'refused').set('b2:9000', 'refused')
     cluster.dials.asked.splice(0)
@@ -258,7 +258,7 @@ describe('brokers are informed', () => {
     const three = cluster.broker(3).join()
     expect(lostBrokers(three)).toEqual([])
     expect(two.image.brokers.get(1)?.fenced).toBe(true)
-    // It was reported as lost when its connection broke. Since then the metadata decides.
+    // Broker 1 was reported as lost once, when its connection broke. Its fencing is conveyed only through the metadata.
     expect(lostBrokers(two)).toEqual([[1]])
   })
 

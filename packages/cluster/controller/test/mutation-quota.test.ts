@@ -6,7 +6,7 @@ import type { FakeBroker } from './cluster.ts'
 
 const OVER = ErrorCode.THROTTLING_QUOTA_EXCEEDED
 
-/** A client may change one partition a second, and eleven at once. */
+/** Creates a cluster whose mutation quota is one partition per second, with a burst of eleven. */
 function limited(): { readonly cluster: Cluster; readonly broker: FakeBroker } {
   const { cluster } = Cluster.led()
   const broker = cluster.broker(1).join({ version: 3 })

@@ -227,7 +227,7 @@ describe('a controlled shutdown of a broker', () => {
     const [leaving, staying] = brokers as [FakeBroker, FakeBroker]
     leaving.createTopic('t', [[1, 2]])
     staying.stalled = true
-    // So much waits in the connection of the other broker that no more is sent.
+    // Fill the other broker's connection, so that no more metadata can be sent to it.
     for (let i = 0; i < 40; i++) leaving.createTopic(`fill${i}`, [[1], ...Array.from({ length: 120 }, () => [2])])
     expect(leaving.heartbeat({ wantShutdown: true })).toMatchObject({ mayShutDown: false, fenced: false })
     expect(cluster.partition('t')).toMatchObject({ leader: 2, isr: [2] })

@@ -3,11 +3,14 @@ import { VirtualMachine, type VirtualMachineDeps } from '@millrace/sim-world'
 
 const DIRECTORY = '/quorum'
 
-/** The machine of a quorum member, with what its `meta.properties` say. The simulation itself sees to it that a majority keeps what was committed. */
+/**
+ * A quorum member's machine, with the IDs from its `meta.properties`. The simulation must ensure that a majority keeps
+ * its committed data.
+ */
 export class SimMachine extends VirtualMachine {
   readonly directoryId: Uuid
   clusterId: Uuid | null = null
-  /** The port of its listener, if it has moved. */
+  /** The listener's port if the node has moved, or else null. */
   port: number | null = null
 
   constructor(directoryId: Uuid, deps: Pick<VirtualMachineDeps, 'schedule' | 'network' | 'random'>) {
@@ -15,31 +18,33 @@ export class SimMachine extends VirtualMachine {
     this.directoryId = directoryId
   }
 
-  /** Calls a function of the process, as an event of its own. Returns null if no process runs. */
+  /** Runs a function in the simulated process as a separate event. Returns null if the process is not running. */
   call<T>(run: () => T): T | null {
     let result: T | null = null
     if (this.incarnation !== null) this.deps.schedule.runNow(this.incarnation, () => (result = run()))
     return result
   }
 
-  /** Every call for a path with this text takes so much longer. With `Infinity` it hangs until this is called again. */
+  /**
+   * Delays every disk call whose path contains `within`. With `Infinity`, calls hang until this method is called again.
+   */
   slowDisk(delayMs: number, within = ''): void {
     this.storage.setPersistentFault(
       delayMs === 0 ? null : { affects: (path) => path.includes(within), extraUs: delayMs * 1000 },
     )
   }
 
-  /** The log is unreadable when the node starts next. Its vote is not lost. */
+  /** Makes the log unreadable at the node's next start, but keeps its vote. */
   damageLog(): void {
     for (const { path } of this.storage.raftMirrors) this.storage.repairDirectory(path, 'empty')
   }
 
-  /** The log, the vote and the snapshots are gone. */
+  /** Deletes the log, the vote and the snapshots. */
   emptyDirectory(): void {
     this.storage.repairDirectory(DIRECTORY, 'empty')
   }
 
-  /** What is durable of the newest Raft store. */
+  /** The term and last index that the newest Raft store has on disk. */
   get durable(): { readonly term: number; readonly lastIndex: number } {
     const [store] = this.storage.raftMirrors
     return { term: store?.hardState?.term ?? 0, lastIndex: store?.lastIndex ?? 0 }

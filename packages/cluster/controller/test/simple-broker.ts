@@ -11,17 +11,17 @@ export interface SimpleBrokerDeps {
   readonly incarnationId: Uuid
   readonly directoryId: Uuid
   readonly address: Address
-  /** The metadata that it follows. */
+  /** The broker's copy of the metadata. */
   readonly image: FollowedImage
 }
 
-/** What a controller sees of a broker: it registers, follows the metadata and sends heartbeats. */
+/** A minimal broker for controller tests. It only registers, follows the metadata and sends heartbeats. */
 export abstract class SimpleBroker {
   readonly id: number
   readonly incarnationId: Uuid
   readonly image: FollowedImage
   epoch = -1
-  /** How often it loaded a snapshot of the metadata. */
+  /** The number of metadata snapshots that this broker has loaded. */
   snapshots = 0
   port: number
   private readonly host: string
@@ -88,7 +88,7 @@ export abstract class SimpleBroker {
     })
   }
 
-  /** Remembers its epoch, and follows the metadata. */
+  /** Handles a controller frame by storing the broker epoch or applying metadata. */
   protected follow(frame: ControllerFrame): void {
     if (frame.kind === 'registered') this.epoch = frame.brokerEpoch
     if (frame.kind === 'records')

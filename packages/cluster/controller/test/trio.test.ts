@@ -36,7 +36,7 @@ describe('three nodes with a real quorum', () => {
       survivors.every((node) =>
         node.image.topicByName('t')?.partitions.every((one) => one.leader !== leader.id && one.leader !== -1),
       )
-    // A session is 3 s long, so the node was fenced because the probe was refused.
+    // This limit is below the 3 s session timeout, so only a refused probe can have fenced the node in time.
     await trio.until(moved, 'leaderships among the survivors', 2500)
     expect(survivors.every((node) => node.image.brokers.get(leader.id)?.fenced)).toBe(true)
     for (const node of survivors)
@@ -90,7 +90,7 @@ describe('three nodes with a real quorum', () => {
     trio.ask(leader, () => leader.controller.stop(() => {}))
     await trio.until(() => trio.leader !== undefined && trio.leader !== leader, 'the next controller')
     await trio.until(() => trio.leader?.controller.image.topicByName('orders') !== null, 'the topic')
-    // After NOT_CONTROLLER the broker would send the request to the next controller.
+    // The error must not be NOT_CONTROLLER, or the broker would repeat the request with the next controller.
     expect(client.replies.map(({ response }) => response)).toEqual([ErrorCode.REQUEST_TIMED_OUT])
   })
 

@@ -16,7 +16,7 @@ import { VirtualScenario } from './virtual-scenario.ts'
 
 const IDS = [1, 2, 3] as const
 
-/** What of a broker survives its process. */
+/** The broker state that survives a restart. */
 export interface Kept {
   readonly directoryId: Uuid
   clusterId: Uuid | null
@@ -55,7 +55,7 @@ export class Trio extends VirtualScenario {
     this.nodes.delete(id)
   }
 
-  /** Calls a function of a node's process. */
+  /** Runs a function inside a node's simulated process. */
   ask(node: Node, run: () => void): void {
     this.machine(node.id).call(run)
   }
@@ -70,7 +70,7 @@ export class Trio extends VirtualScenario {
     return [...this.nodes.values()].find(({ controller }) => controller.active)
   }
 
-  /** Waits until every running node is unfenced and all have the same metadata. */
+  /** Whether every running node is unfenced and all have the same metadata. */
   get settled(): boolean {
     const nodes = [...this.nodes.values()]
     const index = this.leader?.controller.image.index

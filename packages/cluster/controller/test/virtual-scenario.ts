@@ -1,7 +1,7 @@
 import type { MemoryLogger } from '@millrace/runtime'
 import type { SimSchedule } from '@millrace/sim-world'
 
-/** Lets a test wait in virtual time, which passes only while something is waited for. */
+/** A base class for tests in virtual time, which advances only while the test is waiting. */
 export abstract class VirtualScenario {
   readonly schedule: SimSchedule
   readonly log: MemoryLogger
@@ -11,10 +11,10 @@ export abstract class VirtualScenario {
     this.log = log
   }
 
-  /** What to add to the message when a test has waited in vain. */
+  /** Returns diagnostic text for the error message when a wait times out. */
   protected abstract describe(): string
 
-  /** Runs events until the condition holds. Other functions of the test that wait go on in between. */
+  /** Runs simulated events until the condition holds, letting the test's other pending promises proceed in between. */
   async until(condition: () => boolean, what: string, limitMs = 60_000): Promise<void> {
     const endUs = this.schedule.nowUs + limitMs * 1000
     for (; !condition(); await Promise.resolve()) {

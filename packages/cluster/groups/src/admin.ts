@@ -6,7 +6,7 @@ import type { Group, GroupRegistry } from './registry.ts'
 import type { DeleteGroup, DescribeConsumerGroup, DescribeGroup, ListGroups } from './requests.ts'
 import { deleteShareGroup } from './share/admin.ts'
 
-/** The requests of operators: describe, list and delete groups. */
+/** Handles the admin requests that describe, list and delete groups. */
 export function handleAdmin(
   registry: GroupRegistry,
   request: DescribeGroup | ListGroups | DeleteGroup | DescribeConsumerGroup,
@@ -26,8 +26,8 @@ export function handleAdmin(
 }
 
 /**
- * DescribeGroups and ConsumerGroupDescribe each know one type of group. A group of the other type is reported as not
- * found; clients then try the other request.
+ * Describes a classic group. DescribeGroups and ConsumerGroupDescribe each report the other group type as not found,
+ * and clients then try the other API.
  */
 function describe(registry: GroupRegistry, { groupId, reply }: DescribeGroup, out: GroupDecisionBuilder): void {
   const group = registry.get(groupId)
@@ -71,7 +71,7 @@ function list(registry: GroupRegistry, { states, types, reply }: ListGroups, out
   out.respond('', reply, { groups })
 }
 
-/** An empty filter matches all. */
+/** Returns a case-insensitive matcher. An empty filter matches everything. */
 function buildMatcher(filter: readonly string[]): (value: string) => boolean {
   const requested = new Set(filter.map((one) => one.toLowerCase()))
   return (value) => requested.size === 0 || requested.has(value.toLowerCase())

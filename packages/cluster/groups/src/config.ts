@@ -18,19 +18,19 @@ export interface GroupsConfig {
   /** `group.consumer.*`: the settings of consumer groups (KIP-848). */
   readonly consumer: ConsumerTiming & {
     /**
-     * The settings of one group, where it has its own. Read at each use, so that a change applies from the next
-     * heartbeat.
+     * Returns a group's timing settings, including per-group overrides. Called on each use, so that a change applies
+     * from the next heartbeat.
      */
     timesOf?(groupId: string): ConsumerTiming
     readonly maxSize: number
-    /** The first one is the default. */
+    /** The allowed assignors. The first is the default. */
     readonly assignors: readonly ('uniform' | 'range')[]
     /** `group.consumer.migration.policy` */
     readonly migrationPolicy: MigrationPolicy
   }
-  /** `group.share.*`: the settings of share groups (KIP-932), and where their delivery state is. */
+  /** The `group.share.*` settings of share groups (KIP-932), and the store for their delivery state. */
   readonly share: {
-    /** Read at each use, so that a change applies from the next heartbeat. */
+    /** Returns a group's timing settings. Called on each use, so that a change applies from the next heartbeat. */
     timesOf(groupId: string): ShareTiming
     readonly maxSize: number
     readonly states: ShareStateStore
@@ -40,26 +40,29 @@ export interface GroupsConfig {
 /** The timing of a share group, in milliseconds. */
 export type ShareTiming = Pick<ConsumerTiming, 'sessionTimeoutMs' | 'heartbeatIntervalMs'>
 
-/** `__share_group_state`, as the group coordinator sees it. */
+/** The group coordinator's interface to `__share_group_state`. */
 export interface ShareStateStore {
-  /** Whether the topic exists. If not, it is being created. */
+  /** Whether `__share_group_state` exists. False means that it is still being created. */
   isAvailable(): boolean
-  /** Applies the changes, and reports the result to `GroupShard.shareRoundEnded`. It is called as a response is: once the intent is committed. */
+  /**
+   * Applies the changes and reports the result to `GroupShard.shareRoundEnded`. It is called only after the record of
+   * the intended changes is committed.
+   */
   change(round: ShareStateRound): void
 }
 
-/** Changes to the delivery state of one group, each of another partition. They can be repeated. */
+/** A set of idempotent changes to one group's delivery state, with at most one change per partition. */
 export interface ShareStateRound {
   readonly groupId: string
   readonly changes: readonly ShareStateChange[]
 }
 
 export interface ShareStateChange {
-  /** `create` keeps a state that exists, `reset` replaces it. */
+  /** `create` leaves existing state untouched, whereas `reset` replaces it. */
   readonly action: 'create' | 'reset' | 'delete'
   readonly topicId: Uuid
   readonly partition: number
-  /** -1 leaves it to `share.auto.offset.reset`. */
+  /** The offset to start from, or -1 to use `share.auto.offset.reset`. */
   readonly startOffset: number
 }
 

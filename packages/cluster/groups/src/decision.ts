@@ -8,11 +8,11 @@ import type { GroupDecision, Rebalance } from './shard-interface.ts'
 export class GroupDecisionBuilder extends DecisionBuilder<GroupRecord> implements GroupDecision {
   readonly rebalances: Rebalance[] = []
   /**
-   * The timestamp for new records: the later of the two clocks. Offsets expire by the earlier one. So a clock that is wrong for a while makes nothing look
-   * old.
+   * The timestamp for new records: the later of the monotonic and wall clocks. Expiry uses the earlier of the two, so a
+   * temporarily wrong clock cannot make offsets expire early.
    */
   readonly dateMs: number
-  /** One call can concern all groups of the shard, so they share it. */
+  /** The budget for regex matching. All groups share it, because one call can touch every group in the shard. */
   readonly regexBudget: Budget = { steps: STEPS_PER_TURN }
   transactional: (TransactionalRecords & { readonly records: CoordinatorRecord[] }) | null = null
 

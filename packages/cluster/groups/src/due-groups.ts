@@ -7,13 +7,13 @@ interface Entry {
 
 const byDueTime = (a: Entry, b: Entry): number => a.dueMs - b.dueMs
 
-/** How many stale entries the heap may have in addition to one for each group. */
+/** The number of stale heap entries tolerated beyond one per group. */
 const SPARE = 100
 
 /**
- * The groups ordered by the time at which they are due: a binary heap. A group that becomes due earlier gets a second
- * entry; an entry that does not match the last recorded time is skipped when it reaches the top. When most entries are like
- * that, the heap is rebuilt: clients can create and abandon groups much faster than they become due.
+ * A binary heap of groups, ordered by due time. Scheduling a group for an earlier time adds a second entry, and the
+ * stale entry is skipped when it reaches the top. The heap is rebuilt when most entries are stale, because clients can
+ * create and abandon groups much faster than the entries expire.
  */
 export class DueGroups {
   private heap = new Heap(byDueTime)
@@ -25,9 +25,7 @@ export class DueGroups {
     return this.heap.peek()?.dueMs ?? Number.POSITIVE_INFINITY
   }
 
-  /**
-   * Records an earlier time. A later time is ignored: the group is then woken at the recorded time and finds nothing to do.
-   */
+  /** Schedules a group unless it is already scheduled for an earlier time. Waking it too early is harmless. */
   schedule(groupId: string, dueMs: number): void {
     if (dueMs >= this.dueMs(groupId)) return
     if (this.heap.size > 2 * this.scheduled.size + SPARE) this.rebuild()
@@ -35,7 +33,7 @@ export class DueGroups {
     this.heap.push({ dueMs, groupId })
   }
 
-  /** Infinity for a group that is not scheduled. */
+  /** Returns the group's scheduled time, or Infinity if it is not scheduled. */
   dueMs(groupId: string): number {
     return this.scheduled.get(groupId) ?? Number.POSITIVE_INFINITY
   }
@@ -52,7 +50,7 @@ export class DueGroups {
     return groupId
   }
 
-  /** The entries that are kept, stale ones included. */
+  /** The number of heap entries, including stale ones. */
   get size(): number {
     return this.heap.size
   }

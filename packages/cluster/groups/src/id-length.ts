@@ -1,6 +1,7 @@
 /**
- * The maximum length of the id of a group, member, instance, protocol or rack, in characters. A string in a record has at most 32,767
- * bytes, a character takes up to three, and a member id is longer than the instance id it starts with.
+ * The maximum length of a group, member, instance, protocol or rack id, in characters. Record strings are limited to
+ * 32,767 bytes, at up to three bytes per character. The rest leaves room for the suffix that turns an instance id into
+ * a member id.
  */
 export const MAX_ID_LENGTH = 10_000
 

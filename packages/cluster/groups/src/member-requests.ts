@@ -13,7 +13,10 @@ import type { GroupRegistry } from './registry.ts'
 import type { ConsumerHeartbeat, Heartbeat, JoinGroup, LeaveGroup, SyncGroup } from './requests.ts'
 import type { CallContext } from './decision.ts'
 
-/** The maximum number of protocols (assignors) of a member. Clients have a few, and those of all members are compared. */
+/**
+ * The maximum number of protocols (assignors) per member. It bounds the cost of comparing them across members. Real
+ * clients send only a few.
+ */
 const MAX_PROTOCOLS = 100
 
 /**
@@ -58,7 +61,7 @@ export class MemberRequests {
     if (group !== null && group.size > 0)
       return consumer.migrationPolicy === 'disabled' ? ErrorCode.INCONSISTENT_GROUP_PROTOCOL : ErrorCode.NONE
     if (memberId !== '') return ErrorCode.UNKNOWN_MEMBER_ID
-    // An empty consumer group is not converted for a member that cannot join.
+    // Reject an invalid join early, so that it does not convert an empty consumer group.
     return protocolType === '' || protocols.length === 0 ? ErrorCode.INCONSISTENT_GROUP_PROTOCOL : ErrorCode.NONE
   }
 
@@ -67,7 +70,7 @@ export class MemberRequests {
     const group = this.registry.offsetGroup(groupId)
     if (group?.type === 'classic') return group
     const created = this.registry.newClassic(groupId)
-    // The offsets are kept from the time when the group became empty, which a new coordinator must know too.
+    // Offset retention counts from when the group became empty, so preserve that time for future coordinators.
     const hasOffsets = group !== null && this.registry.hasOffsets(groupId)
     if (hasOffsets) created.replaceEmptyGroup(group)
     group?.writeTombstones(out)
@@ -129,7 +132,7 @@ function notConsumerGroup(groupId: string): Rejection {
   return rejection(ErrorCode.GROUP_ID_NOT_FOUND, message)
 }
 
-/** A group that does not exist has no such member; an empty group id is invalid. */
+/** The error for a member's request to a group that does not exist. */
 function noMember(groupId: string): ErrorCode {
   return groupId === '' ? ErrorCode.INVALID_GROUP_ID : ErrorCode.UNKNOWN_MEMBER_ID
 }

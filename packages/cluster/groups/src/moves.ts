@@ -2,8 +2,8 @@ import type { Uuid } from '@millrace/base'
 import type { PartitionMoves } from './shard-interface.ts'
 
 /**
- * The partitions of a rebalance that are listed one by one. The list is kept for every group, and nobody reads a longer
- * one.
+ * The maximum number of moved partitions listed for a rebalance. The list stays in memory for every group, and a longer
+ * one would not be useful.
  */
 const MAX_PARTITIONS = 100
 
@@ -12,7 +12,7 @@ const MAX_PARTITIONS = 100
  * entry.
  */
 export class Moves {
-  /** All moved partitions, including those that are not listed. */
+  /** The total number of moved partitions, including those that are not listed. */
   count = 0
   private readonly found = new Map<string, PartitionMoves & { readonly partitions: number[] }>()
 

@@ -4,7 +4,7 @@ import type { Rebalance, RebalanceCause } from './shard-interface.ts'
 /** A rebalance that never completes must not accumulate causes without limit. */
 const MAX_CAUSES = 100
 const MAX_COMPLETED = 20
-/** A client may send a reason of any length. */
+/** Reasons are truncated to this length, because a client may send a reason of any length. */
 const MAX_DETAIL_CHARACTERS = 255
 
 interface RebalanceInProgress {
@@ -14,7 +14,7 @@ interface RebalanceInProgress {
 
 /** The rebalances of a group, handed over when the group changes its type. */
 export interface SavedRebalances {
-  /** Oldest first. */
+  /** The completed rebalances, oldest first. */
   readonly completed: readonly Rebalance[]
   readonly current: RebalanceInProgress | null
 }
@@ -53,7 +53,7 @@ export class RebalanceHistory {
     this.current = { startedMs, causes: [...causes, { ...cause, detail }] }
   }
 
-  /** Null when no rebalance is in progress. */
+  /** Completes the current rebalance and returns it, or returns null if none is in progress. */
   protected complete(outcome: Omit<Rebalance, 'startedMs' | 'causes'>): Rebalance | null {
     if (this.current === null) return null
     const rebalance = { ...outcome, ...this.current }

@@ -24,8 +24,8 @@ export interface GroupsContext {
 }
 
 /**
- * The groups of a shard and their committed offsets. Offsets are stored apart from the groups, because they stay when a
- * group changes its type. Every group id with offsets has a group, even if no member ever joined it and the transaction of the offsets is still open.
+ * The groups of a shard and their committed offsets. Offsets are stored separately, because they survive a change of
+ * group type. A group exists for every group id with committed or pending offsets, even if no member ever joined.
  */
 export class GroupRegistry {
   readonly context: GroupsContext
@@ -43,7 +43,7 @@ export class GroupRegistry {
     return this.groups.get(groupId) ?? null
   }
 
-  /** Null also for a share group. */
+  /** Returns the classic or consumer group with this id, or null if it is missing or is a share group. */
   offsetGroup(groupId: string): OffsetGroup | null {
     const group = this.get(groupId)
     return group?.type === 'share' ? null : group
@@ -99,10 +99,7 @@ export class GroupRegistry {
     return group === undefined ? null : new View(group, this.offsets.get(groupId) ?? null)
   }
 
-  /**
-   * Removes a group that has neither members, records nor offsets. Returns false when there is no group with this id
-   * afterwards.
-   */
+  /** Removes the group if it has no members, records or offsets. Returns whether the group still exists. */
   prune(groupId: string): boolean {
     const group = this.groups.get(groupId)
     if (group === undefined) return false
@@ -138,7 +135,7 @@ export class GroupRegistry {
     this.ensure(record.key.groupId)
   }
 
-  /** The transaction of a producer has completed. Returns the groups whose offsets it could change. */
+  /** Applies or discards the offsets of a producer's finished transaction, and returns the affected groups. */
   endTransaction(producerId: number, commit: boolean): readonly string[] {
     const groupIds = [...this.pending.affectedGroups(producerId)]
     for (const record of this.pending.end(producerId, commit)) this.storeOffset(record)

@@ -6,11 +6,14 @@ export interface ClientInfo {
   readonly clientHost: string
 }
 
-/** Which topics the sender of a request may describe. A consumer group assigns it no others by a regular expression or a classic subscription. */
+/**
+ * The topics that the sender of a request is authorized to describe. A consumer group limits regex and classic
+ * subscriptions to these topics.
+ */
 export interface TopicAccess {
-  /** Absent without an authorizer. */
+  /** Whether the sender may describe a topic. Absent if the cluster has no authorizer. */
   readonly mayDescribe?: ((topic: string) => boolean) | undefined
-  /** Changes with the ACLs, so that decisions can be cached until then. */
+  /** Changes whenever the ACLs change, which invalidates cached authorization decisions. */
   readonly aclVersion?: number | undefined
 }
 
@@ -43,7 +46,7 @@ export interface JoinGroup extends ClientInfo, TopicAccess {
   readonly reason: string | null
   /** From version 4: a member without an id first receives one and rejoins with it. */
   readonly requireKnownMemberId: boolean
-  /** From version 9. */
+  /** Whether the leader can be told to skip the assignment, which is possible from version 9. */
   readonly supportsSkippingAssignment: boolean
   readonly reply: Reply<JoinGroupResponse>
 }
@@ -104,7 +107,7 @@ export interface LeaveGroup {
 
 export interface LeaveGroupResponse {
   readonly error: ErrorCode
-  /** In the order of the request. */
+  /** The result for each member, in request order. */
   readonly members: readonly {
     readonly memberId: string
     readonly groupInstanceId: string | null
@@ -128,9 +131,9 @@ export interface OffsetCommit {
   readonly generation: number
   /** True from version 9: the generation may be a member epoch, and an unknown group has its own error code. */
   readonly knowsMemberEpochs: boolean
-  /** Sent by versions 2 to 4 only; -1 stands for the broker's setting. */
+  /** The retention time, or -1 for the broker's setting. Only versions 2 to 4 send it. */
   readonly retentionMs: number
-  /** Existing topics only; the caller has already responded for the others. */
+  /** The offsets to commit, for existing topics only. The caller reports the errors for unknown topics. */
   readonly topics: readonly {
     readonly name: string
     readonly id: Uuid
@@ -145,7 +148,7 @@ export interface OffsetCommit {
 }
 
 export interface OffsetCommitResponse {
-  /** In the order of the request. */
+  /** The result for each topic, in request order. */
   readonly topics: readonly {
     readonly name: string
     readonly partitions: readonly { readonly partition: number; readonly error: ErrorCode }[]
@@ -155,12 +158,12 @@ export interface OffsetCommitResponse {
 export interface OffsetFetch {
   readonly kind: 'offsetFetch'
   readonly groupId: string
-  /** Null and -1 unless a member of a consumer group asks (version 9 and later). */
+  /** The member id and epoch are null and -1 unless a consumer group member sent the request (version 9+). */
   readonly memberId: string | null
   readonly memberEpoch: number
-  /** Null requests all committed offsets of the group. */
+  /** The partitions to fetch, or null for all committed offsets of the group. */
   readonly topics: readonly { readonly name: string; readonly partitions: readonly number[] }[] | null
-  /** Fails for partitions whose offset an open transaction may change (KIP-447). */
+  /** If true, the fetch fails for partitions whose offset an open transaction may change (KIP-447). */
   readonly requireStable?: boolean
   readonly reply: Reply<OffsetFetchResponse>
 }
@@ -171,7 +174,7 @@ export interface OffsetFetchResponse {
     readonly name: string
     readonly partitions: readonly {
       readonly partition: number
-      /** -1 when no offset is committed. */
+      /** The committed offset, or -1 if there is none. */
       readonly offset: number
       readonly leaderEpoch: number
       readonly metadata: string
@@ -209,7 +212,7 @@ export interface DescribeGroupResponse {
 
 export interface ListGroups {
   readonly kind: 'listGroups'
-  /** An empty list matches all groups. The comparison ignores case. */
+  /** The states to filter by, ignoring case. An empty list matches all groups. */
   readonly states: readonly string[]
   readonly types: readonly string[]
   readonly reply: Reply<{
@@ -237,9 +240,9 @@ export interface TopicPartitions {
 export interface ConsumerHeartbeat extends ClientInfo, TopicAccess {
   readonly kind: 'consumerHeartbeat'
   readonly groupId: string
-  /** Empty in the first heartbeat of version 0. */
+  /** The member id, which is empty in the first heartbeat of version 0. */
   readonly memberId: string
-  /** 0 joins, -1 leaves, -2 leaves temporarily (static members). */
+  /** The member epoch, or 0 to join, -1 to leave, or -2 for a static member to leave temporarily. */
   readonly memberEpoch: number
   /** In the following fields null or -1 means that nothing changed. */
   readonly instanceId: string | null
@@ -258,7 +261,7 @@ export interface ConsumerHeartbeatResponse {
   readonly memberId: string | null
   readonly memberEpoch: number
   readonly heartbeatIntervalMs: number
-  /** Null when the assignment did not change. */
+  /** The member's assignment, or null if it has not changed. */
   readonly assignment: readonly TopicPartitions[] | null
 }
 
@@ -285,7 +288,7 @@ export interface DescribeConsumerGroupResponse {
     readonly rackId: string | null
     readonly memberEpoch: number
     readonly topicNames: readonly string[]
-    /** Empty when the member has none. */
+    /** The subscribed regular expression, or an empty string if there is none. */
     readonly topicRegex: string
     readonly assignment: readonly NamedPartitions[]
     readonly targetAssignment: readonly NamedPartitions[]
@@ -294,14 +297,14 @@ export interface DescribeConsumerGroupResponse {
   })[]
 }
 
-/** Gives a group its place in an undeleted topic back, whether or not it has members. No client can send this. */
+/** An internal request that restores a group's position in an undeleted topic, even if the group has members. */
 export interface RestorePositions {
   readonly kind: 'restorePositions'
   readonly groupId: string
   readonly topicId: Uuid
-  /** Null for a share group, whose delivery state has another coordinator. */
+  /** The offsets to restore, or null for a share group, whose delivery state the share coordinator manages. */
   readonly offsets: readonly RestoredOffset[] | null
-  /** GROUP_ID_NOT_FOUND: the group has another type now, or is a share group that was deleted. */
+  /** Fails with GROUP_ID_NOT_FOUND if the group has changed its type, or is a share group that was deleted. */
   readonly reply: Reply<{ readonly error: ErrorCode }>
 }
 

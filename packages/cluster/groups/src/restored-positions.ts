@@ -4,7 +4,7 @@ import type { GroupRegistry } from './registry.ts'
 import type { RestorePositions } from './requests.ts'
 import { newTopicState } from './share/topic-states.ts'
 
-/** Handles {@link RestorePositions}. It never replaces another offset, so it can be repeated or arrive late. */
+/** Handles {@link RestorePositions}. It never overwrites a different offset, so a repeated or late request is safe. */
 export function restorePositions(registry: GroupRegistry, request: RestorePositions, call: CallContext): void {
   const { groupId, topicId, offsets, reply } = request
   const { out } = call
@@ -18,7 +18,7 @@ export function restorePositions(registry: GroupRegistry, request: RestorePositi
     group.changes.request([[topicId, { ...newTopicState(topic.name), known: topic.partitions }]], call)
   for (const { partition, offset, leaderEpoch, metadata } of offsets ?? []) {
     const present = registry.offsetsOf(groupId)?.get(topic.name, partition)?.offset ?? offset
-    // The record would also supersede the offset of an open transaction.
+    // Fail for now, because a new record would supersede the pending offset of an open transaction.
     if (registry.pending.has(groupId, topic.name, partition))
       return out.respond(groupId, reply, { error: ErrorCode.UNSTABLE_OFFSET_COMMIT })
     if (present !== offset) continue

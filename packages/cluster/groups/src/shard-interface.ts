@@ -13,7 +13,7 @@ export interface GroupDecision extends Decision {
 /** A completed rebalance and its causes. */
 export interface Rebalance {
   readonly groupId: string
-  /** The generation or group epoch that it led to. */
+  /** The generation or group epoch that the rebalance produced. */
   readonly generation: number
   readonly causes: readonly RebalanceCause[]
   readonly startedMs: number
@@ -27,12 +27,12 @@ export interface Rebalance {
 
 /** Partitions of a topic that moved from one member to another. */
 export interface PartitionMoves {
-  /** Set for classic groups, whose members name topics; else null. */
+  /** The topic name for classic groups, or else null. */
   readonly topic: string | null
-  /** Set for consumer groups, which identify topics by id; else null. */
+  /** The topic id for consumer groups, or else null. */
   readonly topicId: Uuid | null
   readonly partitions: readonly number[]
-  /** The instance id of a static member, else the member id. Null when the partitions had no owner. */
+  /** The previous owner's instance id if it is static, or else its member id. Null if there was no owner. */
   readonly from: string | null
   readonly to: string
 }
@@ -51,7 +51,7 @@ export type RebalanceReason =
 
 export interface RebalanceCause {
   readonly reason: RebalanceReason
-  /** Empty when the cause is not a member. */
+  /** The member that caused the rebalance, or an empty string if no member did. */
   readonly memberId: string
   readonly clientId: string
   /** The reason that the member sent, or the topic that changed; may be empty. */
@@ -68,9 +68,9 @@ export interface GroupShard extends CoordinatorMachine<GroupRequest> {
   partitionsDeleted(gone: readonly MissingPartitions[]): GroupDecision
   /** The result of `ShareStateStore.change`: all changes are committed, except perhaps those of the topics in `failed`. */
   shareRoundEnded(round: ShareStateRound, failed: ReadonlySet<Uuid>, nowMs: number): GroupDecision
-  /** A partition that a share group has recorded as ready has no delivery state. It is created again. */
+  /** Recreates delivery state that is missing although the share group has recorded it as ready. */
   shareStateMissing(groupId: string, topicId: Uuid, nowMs: number): GroupDecision
-  /** For metrics and lag. The views are live: do not keep them. */
+  /** Returns live views of the groups, for metrics and lag. Callers must not keep them. */
   groups(): Iterable<GroupView>
   group(groupId: string): GroupView | null
 }
@@ -78,7 +78,7 @@ export interface GroupShard extends CoordinatorMachine<GroupRequest> {
 /** Partitions of a topic that do not exist (any more). */
 export interface MissingPartitions {
   readonly topic: string
-  /** Absent when all offsets of this name are meant, whatever topic they were committed for. */
+  /** The topic id. If absent, all offsets under this topic name match, whatever their topic id. */
   readonly topicId?: Uuid
   /** The first missing partition; 0 when the topic was deleted. */
   readonly from: number
@@ -97,15 +97,15 @@ export interface GroupView {
   readonly groupId: string
   readonly type: 'classic' | 'consumer' | 'share'
   readonly state: GroupState
-  /** Empty for a group without members that only stores offsets. */
+  /** The protocol type, or an empty string for a group that has no members and only stores offsets. */
   readonly protocolType: string
   /** The generation or group epoch. */
   readonly generation: number
   readonly members: number
-  /** What clients have sent about the members: subscriptions and assignments. */
+  /** The total size of the subscriptions and assignments that clients have sent for the members. */
   readonly memberBytes: number
   offsets(): Iterable<CommittedOffset>
-  /** Null if there is none. */
+  /** Returns the committed offset of a partition, or null if there is none. */
   offset(topic: string, partition: number): CommittedOffset | null
   /** The members and their assignments, as in DescribeGroups and ConsumerGroupDescribe. */
   describeMembers(): Iterable<GroupMemberView>
@@ -118,7 +118,7 @@ export interface GroupView {
 export interface GroupMemberView extends ClientInfo {
   readonly memberId: string
   readonly groupInstanceId: string | null
-  /** Empty when the coordinator cannot read the assignment, and while a classic group rebalances. */
+  /** The assigned partitions. Empty while a classic group rebalances, or if the assignment cannot be decoded. */
   readonly assigned: readonly { readonly topic: string; readonly partitions: readonly number[] }[]
 }
 
@@ -126,7 +126,7 @@ export interface CommittedOffset {
   readonly topic: string
   readonly partition: number
   readonly offset: number
-  /** -1 when it is unknown. */
+  /** The leader epoch of the offset, or -1 if unknown. */
   readonly leaderEpoch: number
   readonly metadata: string
   readonly commitMs: number

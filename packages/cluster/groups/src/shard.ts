@@ -14,9 +14,9 @@ import type { ShareGroup } from './share/group.ts'
 import type { GroupDecision, GroupRequest, GroupShard, GroupView, MissingPartitions } from './shard-interface.ts'
 import { restorePositions } from './restored-positions.ts'
 
-/** A tick that is later than this indicates a process pause, or that the log accepted no records. */
+/** A tick delayed by more than this means that the process was paused or the log was not accepting records. */
 const LATE_MS = 1000
-/** Requests that arrived during the pause are read within this time. */
+/** The longest grace period after a pause. It allows time to read the requests that arrived meanwhile. */
 const MAX_GRACE_MS = 5000
 
 /**
@@ -72,7 +72,8 @@ class Shard implements GroupShard {
 
   transactionEnded(producerId: number, commit: boolean): void {
     const groupIds = this.registry.endTransaction(producerId, commit)
-    // After compaction the record that makes a group exist may come later in the log than the others.
+    // Do not prune groups during replay. After compaction, the record that creates a group may follow its other
+    // records.
     if (this.isLoaded) for (const groupId of groupIds) this.reschedule(groupId)
   }
 
@@ -144,7 +145,7 @@ class Shard implements GroupShard {
   checkInvariants(): void {
     for (const [groupId] of this.registry.allOffsets())
       assert(this.registry.get(groupId) !== null, 'committed offsets have no group')
-    // Timeouts start with `loaded`, and read-only requests may come before it.
+    // Skip the checks until `loaded` has started the timeouts. Read-only requests may arrive before that.
     if (!this.isLoaded) return
     for (const group of this.registry) {
       group.checkInvariants()

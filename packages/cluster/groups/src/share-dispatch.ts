@@ -10,12 +10,12 @@ import { handleHeartbeat } from './share/heartbeats.ts'
 import type { ShareRequest } from './share-requests.ts'
 
 /**
- * Handles the requests of share groups. A group ID belongs to one kind of group until that is deleted: a share group is never converted, and
- * nothing is converted to one.
+ * Handles share group requests. Groups are never converted to or from share groups, so a group must be deleted before
+ * its ID can be used for the other kind.
  */
 export function handleShareRequest(registry: GroupRegistry, request: ShareRequest, call: CallContext): void {
   const { groupId } = request
-  // A group that writes no record is pruned after the request.
+  // Create the group on demand. It is pruned after the request if it has written no record.
   const group = registry.get(groupId) ?? new ShareGroup(registry.context, groupId)
   if (group.type !== 'share') {
     const message = `group ${groupId.slice(0, 249)} is a ${group.type} group, not a share group`

@@ -12,7 +12,7 @@ export interface ShareHeartbeat extends ClientInfo {
   readonly kind: 'shareHeartbeat'
   readonly groupId: string
   readonly memberId: string
-  /** 0 joins, -1 leaves. */
+  /** The member epoch, or 0 to join, or -1 to leave. */
   readonly memberEpoch: number
   /** In the following fields null means that nothing changed. */
   readonly rackId: string | null
@@ -46,7 +46,7 @@ export interface DescribeShareGroupResponse extends ShareOutcome {
   })[]
 }
 
-/** Lists the partitions for which a share group has delivery state. There are none for any other group ID. */
+/** Lists the partitions for which a share group has delivery state. Empty if the ID is not a share group's. */
 export interface ListShareTopics {
   readonly kind: 'listShareTopics'
   readonly groupId: string
@@ -55,7 +55,7 @@ export interface ListShareTopics {
 
 export interface StartOffset {
   readonly partition: number
-  /** -1 leaves it to `share.auto.offset.reset`. */
+  /** The offset to start from, or -1 to use `share.auto.offset.reset`. */
   readonly startOffset: number
 }
 
@@ -63,7 +63,7 @@ export interface StartOffset {
 export interface ResetShareOffsets {
   readonly kind: 'resetShareOffsets'
   readonly groupId: string
-  /** Existing partitions only, each once. */
+  /** The new start offsets. Each partition must exist and appear only once. */
   readonly topics: readonly { readonly topicId: Uuid; readonly offsets: readonly StartOffset[] }[]
   readonly reply: Reply<ShareOutcome>
 }
@@ -72,6 +72,6 @@ export interface DeleteShareOffsets {
   readonly kind: 'deleteShareOffsets'
   readonly groupId: string
   readonly topicIds: readonly Uuid[]
-  /** `deleted` has those of the topics that had delivery state. */
+  /** In the response, `deleted` lists the requested topics that had delivery state. */
   readonly reply: Reply<ShareOutcome & { readonly deleted: readonly Uuid[] }>
 }

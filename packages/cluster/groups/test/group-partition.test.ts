@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { groupPartition } from '../src/index.ts'
 
-// The hash of Java's String.hashCode: 31 * h + unit, in 32 bits.
+// The expected values are Java's String.hashCode: 31 * h + UTF-16 unit, in 32 bits.
 test.each([
   ['', 0],
   ['a', 97],

@@ -10,7 +10,7 @@ const IDS = ['AAAAAAAAAAAAAAAAAAAAAA', 'BsD_1InGRROTbF225xCBeA']
 const LONGEST = 'x'.repeat(32_767)
 const EMOJI = '\u{1F600}'.repeat(8191)
 
-/** Few different values, so that requests affect each other, and the most extreme ones that the protocol allows. */
+/** A small set of names, so that requests collide. It includes the most extreme values that the protocol allows. */
 const name = fc.constantFrom('', 'a', 'b', 'a-1', LONGEST, EMOJI, '\u0000', '__consumer_offsets', '.*', '(((')
 const groupId = fc.oneof({ weight: 8, arbitrary: fc.constantFrom('a', 'b') }, { weight: 1, arbitrary: name })
 const nullableName = fc.option(name)

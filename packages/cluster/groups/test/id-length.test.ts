@@ -8,7 +8,7 @@ import { groupsConfig, Topics } from './consumer/harness.ts'
 const LONG = 'x'.repeat(40_000)
 const random: Random = { uint32: () => 1, below: () => 0, fill: (into) => into.fill(1), fork: () => random }
 
-/** The error code of a new shard, and the number of records that it writes. */
+/** Sends the request to a new shard, and returns the response and the number of records written. */
 function ask(request: Record<string, unknown>): { readonly response: unknown; readonly records: number } {
   const shard = createGroupShard(groupsConfig(), new Topics(), random)
   const { responses, records } = shard.handle({ ...request, reply: () => undefined } as unknown as GroupRequest, 1000)

@@ -74,7 +74,7 @@ test('of the reasons that clients give for rebalances only the beginnings take m
     return process.memoryUsage().heapUsed / 2 ** 20
   }
   const harness = new ShardHarness()
-  // The group stays when its members are gone.
+  // Commit an offset so that the group survives when its members leave.
   harness.commit({ 't:0': 1 })
   const before = megabytes()
   for (let rebalance = 0; rebalance < 10; rebalance++) {

@@ -7,7 +7,7 @@ import { SeededRandom } from '../../runtime/src/random.ts'
 
 afterEach(() => void vi.restoreAllMocks())
 
-/** Each group has ten topics. The even ones subscribe with a regular expression. */
+/** Creates a shard with ten topics per group. Even-numbered groups subscribe with a regular expression. */
 function shardWith(groups: number): ShardHarness {
   const harness = new ShardHarness()
   const namesOf = (group: number): string[] => Array.from({ length: 10 }, (_, at) => `g${group}.t${at}`)

@@ -20,7 +20,7 @@ const WEIGHTS: Readonly<Record<Step['kind'], number>> = {
   lateStart: 1,
 }
 
-/** Members come and go, and their offsets grow old. */
+/** Step weights for a scenario in which members come and go while their offsets age. */
 const QUIET = {
   beat: 4,
   join: 4,

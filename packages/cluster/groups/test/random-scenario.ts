@@ -45,13 +45,16 @@ export interface Step {
   readonly amount: number
 }
 
-/** A clock that is late until somebody sets it right. Its error is always the same, so that it cannot seem to be a shorter time. */
+/**
+ * How far a slow clock is behind until it is corrected. The error is constant, so that two different errors cannot add
+ * up to a smaller one.
+ */
 const LATE_MS = -30 * DAY_MS
 
-/** What the log has: records, those of transactions with their producer, and the markers that end transactions. */
+/** A log entry: a plain record, a transactional record with its producer id, or a transaction marker. */
 type Entry = CoordinatorRecord & { readonly producerId: number; readonly ends?: 'commit' | 'abort' }
 
-/** An offset that was acknowledged, in the order of the log. */
+/** An acknowledged offset commit. The model keeps these in log order. */
 interface Acknowledged {
   readonly offset: number
   readonly producerId: number
@@ -59,7 +62,7 @@ interface Acknowledged {
   state: 'open' | 'counts'
 }
 
-/** A client of one of the protocols. Every second one has an instance id. */
+/** A client that uses the classic or the consumer protocol. Every second client is a static member. */
 class Client {
   readonly name: string
   readonly instanceId: string | null
@@ -79,9 +82,8 @@ class Client {
 }
 
 /**
- * A shard with one group for as long as a test likes: members of both protocols, overlapping transactions, topics that
- * are created again under their name, wrong clocks, and new coordinators. A simple model knows which offsets were
- * acknowledged for each topic id.
+ * Drives one group through random steps: members of both protocols, overlapping transactions, recreated topics, wrong
+ * clocks and coordinator failovers. A simple model tracks the acknowledged offsets of each topic id.
  */
 export class RandomScenario {
   private readonly topics = new Topics()
@@ -95,7 +97,7 @@ export class RandomScenario {
   private steadyErrorMs = 0
   private wallErrorMs = 0
   private nextOffset = 1
-  /** By topic id and partition. */
+  /** The acknowledged commits, keyed by topic id and partition. */
   private readonly acknowledged = new Map<string, Acknowledged[]>()
   /** When a member last subscribed to each topic. */
   private readonly lastReadMs = new Map<string, number>()
@@ -115,7 +117,7 @@ export class RandomScenario {
     return this.trueMs + this.wallErrorMs
   }
 
-  /** Like a broker that distrusts its wall clock, this takes timestamps from the later time, and expires by the earlier one. */
+  /** The later of the two clocks. As in a real broker, timestamps use the later clock and expiry uses the earlier. */
   private get latestMs(): number {
     return Math.max(this.nowMs, this.wallMs)
   }
@@ -154,7 +156,7 @@ export class RandomScenario {
         this.pass(DAY_MS)
         break
       case 'jump':
-        // This also sets a clock right that was late at the start.
+        // This step also corrects a clock that was behind at startup.
         this.wallErrorMs = this.wallErrorMs === 0 && this.steadyErrorMs === 0 ? (amount - 50) * DAY_MS : 0
         break
       case 'lateStart':
@@ -173,7 +175,7 @@ export class RandomScenario {
     return createGroupShard(this.config, this.topics, new SeededRandom(`${this.coordinators}`))
   }
 
-  /** Another broker takes over. Its clock may be wrong while it starts, and is then set right. */
+  /** Moves the shard to another broker, whose clock is off by `errorMs` at startup and is corrected later. */
   private failOver(errorMs: number): void {
     this.coordinators++
     this.shard = this.replayed(compacted(this.log))
@@ -212,7 +214,7 @@ export class RandomScenario {
     this.trueMs = untilMs
   }
 
-  /** Days in which the members only send heartbeats. */
+  /** Simulates days in which the members only send heartbeats. */
   private quietDays(days: number): void {
     this.trueMs += days * DAY_MS
     for (const client of this.clients) if (client.memberId !== '') this.beat(client)
@@ -246,7 +248,7 @@ export class RandomScenario {
       ...(memberEpoch === 0 && { rebalanceTimeoutMs: 60_000, ...subscribed }),
       owned: [],
       clientId: client.name,
-      // It connects anew to each coordinator.
+      // Vary the address, because the client opens a new connection to each coordinator.
       clientHost: `/${this.coordinators}`,
     })
     this.ask<ConsumerHeartbeatResponse>(request, (response) => {
@@ -281,7 +283,7 @@ export class RandomScenario {
     })
   }
 
-  /** The leader gives each member the partitions of one number. */
+  /** Sends SyncGroup. As the leader, it assigns partition N of every topic to the Nth member. */
   private sync(client: Client, { generation, members }: JoinGroupResponse): void {
     const assignments = members.map(({ memberId }, at) => ({
       memberId,
@@ -305,7 +307,7 @@ export class RandomScenario {
     return { name, id: this.topics.byName(name)?.id as string, partition: amount % PARTITIONS }
   }
 
-  /** A member commits, or an operator if there are no members. */
+  /** Commits an offset as a member, or as an operator if the group has no members. */
   private commit(client: Client, amount: number): void {
     const isMember = client.memberId !== ''
     const member = {
@@ -364,11 +366,11 @@ export class RandomScenario {
     }
   }
 
-  // What must be true at any time
+  // Invariants
 
   private check(): void {
     const view = this.shard.group(GROUP)
-    // The subscription of a classic member counts from its first generation.
+    // A classic member's subscription takes effect only once the member is part of a generation.
     const readers =
       view?.state === 'PreparingRebalance' ? [] : Array.from(view?.describeMembers() ?? [], (one) => one.clientId)
     for (const { name, topics } of this.clients)
@@ -376,7 +378,7 @@ export class RandomScenario {
     for (const name of NAMES)
       for (let partition = 0; partition < PARTITIONS; partition++) this.checkOffset(name, partition)
     checkOwners([...(view?.describeMembers() ?? [])])
-    // A rebalance of classic members is written when it is complete.
+    // A classic group's rebalance reaches the log only when it completes.
     const isComplete = view?.type !== 'classic' || view.state === 'Stable'
     const shards = [this.shard, this.replayed(), this.replayed(compacted(this.log))]
     const [before, after, short] = shards.map((shard) => stateOf(shard, isComplete))
@@ -389,7 +391,7 @@ export class RandomScenario {
     const last = this.acknowledged.get(key)?.findLast(({ state }) => state === 'counts')
     const found = offsetIn(this.shard, name, partition)
     if (found === (last?.offset ?? -1)) return
-    // It may have expired: a week after the last commit, when no member has subscribed to its topic for a week.
+    // The offset may have expired if there has been neither a commit nor a subscriber for a week.
     const sinceMs = Math.max(this.lastReadMs.get(name) ?? 0, last?.atMs ?? 0)
     const isExpired = found === -1 && this.trueMs - sinceMs >= this.config.offsetsRetentionMs
     assert(isExpired, `${name}-${partition} has offset ${found}, not ${last?.offset ?? 'none'}`)
@@ -397,7 +399,7 @@ export class RandomScenario {
   }
 }
 
-/** What compaction leaves: the last record of each key that counts, all markers, and what is in open transactions. */
+/** Simulates compaction: keeps the last committed record of each key, all markers, and open transactions. */
 function compacted(log: readonly Entry[]): Entry[] {
   const seen = new Set<string>()
   const outcomes = new Map<number, Entry['ends']>()
@@ -438,7 +440,7 @@ function checkOwners(members: readonly GroupMemberView[]): void {
       }
 }
 
-/** The present and the next partitions of each member of the newer protocol. */
+/** Returns the current and target partitions of each consumer-protocol member. */
 function targetsIn(shard: GroupShard): string[] {
   const found: string[] = []
   const reply = ({ members }: DescribeConsumerGroupResponse): void =>

@@ -63,23 +63,23 @@ export class RandomWorld {
   private readonly committed = new Map<string, number>()
   /** Requests without a response from the current shard. */
   private waiting = new Set<{ readonly what: string }>()
-  /** The number of coordinators so far. A generation that was not written may occur again under the next one. */
+  /** The number of coordinators so far. A new coordinator may reuse a generation that was never written. */
   private coordinators = 0
-  /** By group: how often it was created, and its last known generation. */
+  /** For each group, the number of times it was created and its last known generation. */
   private readonly incarnations = new Map<
     string,
     { incarnation: number; coordinator: number; generation: number; type: string }
   >()
-  /** The owner of each partition, by creation of the group, generation and partition. */
+  /** The owner of each partition, keyed by group incarnation, generation and partition. */
   private readonly owners = new Map<string, string>()
-  /** The leader by coordinator, creation of the group and generation. */
+  /** The leaders, keyed by coordinator, group incarnation and generation. */
   private readonly leaders = new Map<string, string>()
-  /** The member ids that JoinGroup has returned, and those that have left a stable group. */
+  /** `reported` holds the member ids that JoinGroup has returned. `left` holds the ids that left a stable group. */
   private readonly reported = new Set<string>()
   private readonly left = new Set<string>()
   /** The member ids that a new coordinator would know. */
   private membersInLog = new Set<string>()
-  /** The records of the next call cannot be written, and no response is sent. */
+  /** If true, the next call's records fail to be written, and its responses are not sent. */
   private losing = false
   /** The last result of `stateInLog`. */
   private loaded: { records: number; nowMs: number; groups: Map<string, Durable> } | null = null
@@ -128,7 +128,7 @@ export class RandomWorld {
     }
   }
 
-  /** Each request gets at most one response, from the shard that received it. */
+  /** Sends a request, and checks that it gets at most one response, from the shard that received it. */
   private ask<R>(what: string, request: (reply: Reply<R>) => GroupRequest, answered: (response: R) => void): void {
     const { harness } = this
     const pending = { what }
@@ -206,7 +206,7 @@ export class RandomWorld {
     })
   }
 
-  /** In one generation a partition has one owner. A restarted static member counts as the same owner. */
+  /** Checks that each partition has one owner per generation. A restarted static member is the same owner. */
   private owns(client: Client, generation: number, bytes: Uint8Array): void {
     for (let at = 0; at < PARTITIONS; at++) {
       if (!assigned(bytes).includes(at)) continue
@@ -253,13 +253,13 @@ export class RandomWorld {
       if (error !== ErrorCode.NONE) return
       this.committed.set(`${groupId} t:${partition}`, amount)
       const { type, generation: current = 0 } = this.harness.shard.group(groupId) ?? {}
-      // In a consumer group each member changes its epoch at its own time.
+      // Members of a consumer group advance their epochs independently, so an older epoch is valid too.
       const isCurrent = type === 'consumer' ? generation <= current : generation === current
       assert(generation < 0 || isCurrent, `commit accepted in generation ${generation}, current is ${current}`)
     })
   }
 
-  /** The same client with the consumer protocol: it joins, stays or leaves. */
+  /** Sends a consumer-protocol heartbeat with which the client joins, stays or leaves. */
   private beat(client: Client, amount: number): void {
     const { groupId, name } = client
     const memberEpoch = amount % 4 === 0 ? -1 : amount % 4 === 1 ? 0 : client.memberEpoch
@@ -288,7 +288,7 @@ export class RandomWorld {
     )
   }
 
-  /** The host answers all waiting requests with a retriable error. */
+  /** Reloads the shard and drops all waiting requests, which a real broker would fail with a retriable error. */
   private reload(log: readonly CoordinatorRecord[]): void {
     this.waiting = new Set()
     this.coordinators++
@@ -327,7 +327,7 @@ export class RandomWorld {
     this.incarnations.set(groupId, { incarnation, coordinator: this.coordinators, generation, type })
   }
 
-  /** The log gives the same state as the shard, with and without compaction. */
+  /** Checks that replaying the log, with and without compaction, reproduces the shard's state. */
   private checkDurable(): void {
     const { shard, nowMs } = this.harness
     const logged = this.stateInLog()
@@ -339,7 +339,10 @@ export class RandomWorld {
     for (const groupId of logged.keys()) assert(live.has(groupId), `${groupId} is in the log but not in the shard`)
   }
 
-  /** Also during a rebalance, a new coordinator would fence no static member that knows its id, and would not wait for a member that has left. */
+  /**
+   * Checks that a new coordinator would neither fence a static member that knows its id nor wait for a member that has
+   * left, even in the middle of a rebalance.
+   */
   private checkReported(): void {
     const live = memberIdsOf(this.harness.shard)
     for (const memberId of live)
@@ -350,13 +353,13 @@ export class RandomWorld {
       else assert(!this.membersInLog.has(memberId), `${memberId} has left, but not in the log`)
   }
 
-  /** Loads the log as it is and compacted. Many steps change neither the log nor the time, and then the result is the same. */
+  /** Replays both the full and the compacted log. The result is cached until the log or the time changes. */
   private stateInLog(): Map<string, Durable> {
     const { config, topics, log, nowMs } = this.harness
     if (this.loaded?.records === log.length && this.loaded.nowMs === nowMs) return this.loaded.groups
     const stateOf = (records: readonly CoordinatorRecord[]): Map<string, Durable> => {
-      // Stopped static members are not counted when others join. A group that is too large then rebalances after
-      // loading.
+      // Raise the size limit, or an oversized group would rebalance on load. A group can exceed the limit because
+      // stopped static members are not counted when others join.
       const read = replayed({ ...config, maxSize: 1000 }, topics, records, 1)
       read.loaded(nowMs)
       this.membersInLog = memberIdsOf(read)
@@ -378,7 +381,7 @@ export class RandomWorld {
   }
 }
 
-/** The client restarts, or has learned that it is not in the group. */
+/** Resets a client that restarts or learns that it is no longer in the group. */
 function forget(client: Client): void {
   client.memberId = ''
   client.joined = null

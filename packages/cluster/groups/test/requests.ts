@@ -1,4 +1,4 @@
-// The requests of clients. A test names the fields that matter to it; the others are those of a simple client of group `g`.
+// Request builders. A test sets the fields that matter to it, and the rest default to a simple client of group `g`.
 import { subscription } from './consumer-bytes.ts'
 import type {
   ConsumerHeartbeat,
@@ -39,7 +39,7 @@ export function joinGroup({
   })
 }
 
-/** What a request says of its sender. */
+/** The identity fields of a client that is not a member. */
 const NOBODY = { groupId: 'g', memberId: '', groupInstanceId: null, generation: -1 }
 
 export function syncGroup(said: Said<SyncGroup>): Asking<SyncGroup> {
@@ -64,7 +64,7 @@ export function offsetCommit(said: Said<OffsetCommit>): Asking<OffsetCommit> {
   return (reply) => ({ kind: 'offsetCommit', ...defaults, ...said, reply })
 }
 
-/** A heartbeat of the consumer protocol. Fields that are not named have not changed since the last one. */
+/** Builds a consumer-protocol heartbeat. Omitted fields are sent as unchanged. */
 export function consumerHeartbeat(said: Said<ConsumerHeartbeat>): Asking<ConsumerHeartbeat> {
   return (reply) => ({
     kind: 'consumerHeartbeat',

@@ -50,7 +50,7 @@ export class ShardHarness {
   /** All records so far, encoded. */
   readonly log: CoordinatorRecord[] = []
   rebalances: Rebalance[] = []
-  /** The result of the last call. */
+  /** The records written by the last call. */
   records: GroupRecord[] = []
   shard: GroupShard
   nowMs = 1_000_000
@@ -70,7 +70,7 @@ export class ShardHarness {
     return this.nowMs + this.wrongMs
   }
 
-  /** Like a broker that distrusts its wall clock, this takes timestamps from the later time, and expires by the earlier one. */
+  /** The later of the two clocks. As in a real broker, timestamps use the later clock and expiry uses the earlier. */
   private get latestMs(): number {
     return Math.max(this.nowMs, this.wallMs)
   }
@@ -198,7 +198,7 @@ export class ShardHarness {
     )
   }
 
-  /** Creates a stable group of `count` members with their assignments, the leader first. */
+  /** Creates a stable group of the given size, and returns the members' JoinGroup responses, the leader's first. */
   stable(members: number, said: Said<JoinGroup> = {}): JoinGroupResponse[] {
     const joins = Array.from({ length: members }, () => this.joinNew(said))
     this.advance(this.config.initialRebalanceDelayMs * (members + 1))

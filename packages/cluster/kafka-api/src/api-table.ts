@@ -153,7 +153,7 @@ import { shareAccess } from './share/share-response.ts'
 
 type Versions = readonly [min: number, max: number]
 
-/** One line of the table. */
+/** An entry in the API table. */
 export interface ServedApi {
   readonly api: Api
   readonly versions: Versions
@@ -188,7 +188,7 @@ export const API_TABLE: readonly ServedApi[] = [
   served(DeleteRecordsApi, [0, 2], deleteRecordsAccess, awaitingNewPartitions(indexedPartitions, deleteRecords)),
   served(InitProducerIdApi, [0, 5], initProducerIdAccess, initProducerId),
   served(OffsetForLeaderEpochApi, [2, 4], offsetForLeaderEpochAccess, offsetForLeaderEpoch),
-  // Later versions are for brokers, which send them to each other on their own connections.
+  // Later versions are broker-to-broker only, and brokers use their own connections for that.
   served(AddPartitionsToTxnApi, [0, 3], addPartitionsToTxnAccess, addPartitionsToTxn),
   served(AddOffsetsToTxnApi, [0, 4], addOffsetsToTxnAccess, addOffsetsToTxn),
   served(EndTxnApi, [0, 5], endTxnAccess, endTxn),

@@ -9,7 +9,7 @@ import { Exchange } from './connections/exchange.ts'
 import { errorResponse, hasError } from './error-response.ts'
 import type { HandlerDeps } from './handler-deps.ts'
 
-/** Only produce requests contain records. No client needs larger lists than this in any other request. */
+/** The size limit for all requests except Produce. They contain no records, so no client needs more. */
 const MAX_LIST_BYTES = 8 * 1024 * 1024
 
 const APIS: ReadonlyMap<number, ServedApi> = new Map(TIERED_API_TABLE.map((served) => [served.api.key, served]))
@@ -46,7 +46,8 @@ export function dispatch(connection: Connection, frame: Uint8Array, deps: Handle
 function serve(served: ServedApi, exchange: Exchange, request: unknown, deps: HandlerDeps): void {
   const { authorizer, audit } = deps
   const hasAuthorizer = authorizer !== null && served.access !== allowAll
-  // Stale ACLs must neither decide a request nor be listed. Clients reconnect, possibly to another node.
+  // Close the connection until the metadata is current, so that stale ACLs are neither applied nor listed. The client
+  // reconnects, possibly to another node.
   if (hasAuthorizer && !deps.hasCaughtUp()) return exchange.connection.close()
   if (!hasAuthorizer || deps.isForNodes) {
     audit.accepted(exchange, request, false)

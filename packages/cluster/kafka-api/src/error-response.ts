@@ -13,7 +13,10 @@ export function hasError({ response }: Api, version: number): boolean {
   return errorCode !== undefined && isInVersion(errorCode, version)
 }
 
-/** INVALID_REQUEST for a request that was not decoded, with its reason where the response has a field for it. */
+/**
+ * Builds an INVALID_REQUEST response for an undecoded request, including the reason if the response has a message
+ * field.
+ */
 export function errorResponse({ response }: Api, version: number, reason: string): unknown {
   const { errorMessage } = response.fields
   return {
@@ -65,7 +68,10 @@ function emptyValue({ kind, nullableSince, fields }: Type, version: number): unk
 type ErrorFields = readonly { readonly name: string; readonly nested: ErrorFields | null }[]
 
 const ERROR_FIELDS = new Map<Api, ErrorFields>()
-/** The other field with such a name, `topicConfigErrorCode`, does not mean that the request has failed. */
+/**
+ * The names of the error code fields. `topicConfigErrorCode` is excluded, because it does not mean that the request
+ * failed.
+ */
 const ERROR_NAMES: ReadonlySet<string> = new Set(['errorCode', 'partitionErrorCode', 'acknowledgeErrorCode'])
 
 /** Returns the first error code at any depth of a response, or NONE. */

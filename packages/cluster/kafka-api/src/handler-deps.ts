@@ -44,9 +44,9 @@ export interface FetchResources {
 }
 
 interface AccessControl {
-  /** Null if the cluster has none: every request is allowed, and there are no ACLs. */
+  /** The authorizer, or null if the cluster has none and allows every request. */
   readonly authorizer: Authorizer | null
-  /** The clients of this listener are parts of nodes, whose requests are all allowed. */
+  /** Whether this listener serves the nodes' internal clients, whose requests are all allowed. */
   readonly isForNodes: boolean
   readonly audit: AuditLog
 }
@@ -63,8 +63,8 @@ export interface Restores {
   }
   knows(restoreId: string): boolean
   /**
-   * Starts the restore unless its ID is known, and returns its state. `onChanged` is called when a topic is deleted,
-   * and when a restored one exists, before it has records.
+   * Starts the restore unless its ID is already known, and returns its state. `onChanged` is called when a topic is
+   * deleted, and when a restored topic has been created but is still empty.
    */
   follow(request: RestoreClusterRequest, onChanged: (pointAt: number) => void): RestoreClusterResponse
 }
@@ -86,21 +86,21 @@ export interface SharedDeps extends FetchResources {
   readonly traffic: Traffic
   readonly activity: RecentActivity
   readonly shareSessions: ShareSessionCache
-  /** Null if changes are not observed. */
+  /** Reports the changes that administrative requests make. Null if changes are not observed. */
   readonly changes: ChangeObserver | null
   /** The id of the source cluster of mirror topics; null if it is not known. */
   readonly sourceClusterId: () => string | null
-  /** Whether `scheduler.max.records` records wait for a topic. */
+  /** Whether the records scheduled for a topic have reached `scheduler.max.records`. */
   readonly isScheduleFull: (target: string) => boolean
   /** Whether this node has caught up with the metadata log since its start, and so knows the current credentials and ACLs. */
   readonly hasCaughtUp: () => boolean
-  /** Null without remote storage. */
+  /** Returns the backup and restore service, or null without remote storage. */
   readonly restores: () => Restores | null
-  /** Returns null for a broker that is not part of a node. */
+  /** Returns the node's debug interface, or null for a broker that is not part of a node. */
   readonly debug: () => Debug | null
 }
 
-/** What the handlers of one listener use. */
+/** The dependencies of one listener's request handlers. */
 export interface HandlerDeps extends SharedDeps, AccessControl {
   readonly broker: BrokerContext
   readonly listener: BrokerListenerConfig

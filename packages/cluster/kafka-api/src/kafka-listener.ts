@@ -35,7 +35,7 @@ import { TimingWheel } from './timing-wheel.ts'
 /** The default of `socket.request.max.bytes`. */
 const DEFAULT_MAX_REQUEST_BYTES = 100 * 1024 * 1024
 const MAINTENANCE_INTERVAL_US = 1_000_000
-/** A request that has waited for others this long is not part of a burst that ends by itself. */
+/** A request that has waited this long is no longer treated as part of a short burst that will clear by itself. */
 const LONG_WAIT_US = 2_000_000
 /** Idle entries are removed in every tenth maintenance run. */
 const IDLE_INTERVAL = 10
@@ -51,7 +51,10 @@ export interface KafkaListener {
 export interface ListenerDeps {
   readonly config: BrokerListenerConfig
   readonly security: ListenerSecurity
-  /** Only `external` clients have connection quotas. `nodes` have no quotas at all, and need no authorization. */
+  /**
+   * The kind of clients served. Only `external` clients have connection quotas. `nodes` are exempt from all quotas and
+   * from authorization.
+   */
   readonly clients: 'external' | 'nodes' | 'usersOfNodes'
 }
 
@@ -85,7 +88,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     this.log = new RateLimitedLog(world.log, world.clock)
     const settings = new EffectiveSettings(broker)
     this.requestBudget = new RequestBudget(requestBudgetBytes(broker, settings))
-    // Each connection may have a request, and one chunk that arrived before it stopped reading.
+    // Beyond the budget, each connection may hold one request, plus one chunk that arrived before it stopped reading.
     trackRetained('the requests that have not started', () => ({
       views: [...this.connections].flatMap(({ frames }) => frames.views),
       limitBytes: this.requestBudget.limit + this.connections.size * LIMITS.exemptRequestBytes,
@@ -241,8 +244,8 @@ export class ServingListener implements KafkaListener, ConnectionHost {
   }
 
   /**
-   * These connections use up the request budget with requests that have not arrived completely and perhaps never will.
-   * Closes them, the largest first, until a quarter of the budget is free.
+   * Closes connections whose stalled, incomplete requests are using up the request budget. The largest are closed
+   * first, until a quarter of the budget is free.
    */
   private closeSilent(silent: ReadonlySet<BudgetWaiter>): void {
     if (silent.size === 0) return
@@ -257,7 +260,10 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     }
   }
 
-  /** If requests that have waited long take more than all memory for waiting, closes the connections that hold the most until a quarter of it is free. */
+  /**
+   * If long-waiting requests exceed the memory allowance for waiting, closes the connections that hold the most until a
+   * quarter of the allowance is free.
+   */
   private closeWaiting(sinceUs: number): void {
     const { waitingLimit } = this.requestBudget
     const waiting = Array.from(this.connections, (one) => ({ connection: one, bytes: one.bytesWaitingSince(sinceUs) }))
@@ -271,7 +277,10 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     }
   }
 
-  /** These use up the response budget with responses that they do not read. Closes the largest, until a quarter of the budget is free. */
+  /**
+   * Closes connections whose unread responses are using up the response budget. The largest are closed first, until a
+   * quarter of the budget is free.
+   */
   private closeStalled(nowUs: number): void {
     const { responseBudget } = this
     const stalled = [...this.connections].filter((one) => one.stalledBytes(nowUs) > 0)
@@ -286,7 +295,8 @@ export class ServingListener implements KafkaListener, ConnectionHost {
 function requestBudgetBytes({ config }: BrokerContext, settings: EffectiveSettings): number {
   const configured = Number(settings.broker('queued.max.request.bytes'))
   if (configured > 0) return configured
-  // If larger requests are allowed, they are expected, so the budget has room for two. A smaller budget serves them one at a time.
+  // A raised request size limit suggests that large requests are expected, so make room for two. A smaller budget would
+  // serve them one at a time.
   const { maxRequestBytes } = config
   return Math.max(BUDGETS.requestBytes, maxRequestBytes > DEFAULT_MAX_REQUEST_BYTES ? 2 * maxRequestBytes : 0)
 }

@@ -27,14 +27,14 @@ export class KafkaServer {
   sourceClusterId: () => string | null = () => null
   /** Returns whether a topic has too many scheduled records. */
   isScheduleFull: (target: string) => boolean = () => false
-  /** To be set before the listeners are created, if the broker has remote storage. */
+  /** The backup and restore service. If the broker has remote storage, set this before creating listeners. */
   restores: Restores | null = null
   debug: Debug | null = null
   private readonly broker: BrokerContext
   private readonly shared: SharedDeps
   private isCaughtUp = false
 
-  /** `changed` gets what administrative requests have changed. */
+  /** `changed` is called with the changes that administrative requests make. */
   constructor(
     broker: BrokerContext,
     { buffers, fetchSessions }: FetchResources = createFetchResources(broker),
@@ -67,13 +67,19 @@ export class KafkaServer {
     }
   }
 
-  /** Whether the broker's metadata has its registration of this start, and so every credential and ACL that was committed before the start. */
+  /**
+   * Whether the broker has applied its own registration since it started. If so, it knows every credential and ACL that
+   * was committed before it started.
+   */
   get hasCaughtUp(): boolean {
     const { image, config } = this.broker
     return (this.isCaughtUp ||= image.brokers.get(config.nodeId)?.incarnationId === config.incarnationId)
   }
 
-  /** Creates the listener for one address of `listeners`. It is bound by its `start`. Only a listener with the protocol PLAINTEXT can do without `security`. */
+  /**
+   * Creates the listener for one address of `listeners`. Call `start` to bind it. `security` is required unless the
+   * protocol is PLAINTEXT.
+   */
   createListener(config: BrokerListenerConfig, security?: ListenerSecurity): KafkaListener {
     assert(
       security !== undefined || config.securityProtocol === 'PLAINTEXT',

@@ -4,7 +4,10 @@ import type { Clock, Timer, Timers } from '@millrace/base'
 const TICK_US = 10_000
 /** One revolution takes 10.24 s. A later deadline stays in its slot for several revolutions. */
 const SLOTS = 1024
-/** The timer skips empty slots, because most deadlines are cancelled long before they are due. It looks this many slots ahead. */
+/**
+ * The number of empty slots that the timer may skip at once. Most slots are empty, because most deadlines are cancelled
+ * early.
+ */
 const MAX_SKIPPED_TICKS = 10
 
 /**
@@ -16,7 +19,7 @@ export abstract class Deadline {
   /** @internal */ next: Deadline | null = null
   /** @internal */ wheel: TimingWheel | null = null
 
-  /** The timeout has passed. The deadline is no longer in the wheel. */
+  /** Called when the timeout has passed, after the deadline has been removed from the wheel. */
   abstract expire(): void
 
   get isWaiting(): boolean {
@@ -113,7 +116,7 @@ export class TimingWheel {
     this.tick = now
     const due: Deadline[] = []
     for (let tick = from; tick <= now; tick++) this.takeDue(tick % SLOTS, now, due)
-    // A deadline that an earlier one added again is not due any more.
+    // Skip a deadline that an earlier `expire` callback has rescheduled.
     for (const deadline of due) if (!deadline.isWaiting) deadline.expire()
     this.startTimer()
   }

@@ -15,7 +15,7 @@ export class FakeController implements ControllerLink {
   controllerId = 2
   readonly brokerEpoch = 1
   readonly requests: ForwardRequest[] = []
-  /** The next block of producer ids; null: the request fails. */
+  /** The next block of producer ids, or null to make the request fail. */
   producerIds: { readonly first: number; readonly count: number } | null = null
   answer: (request: ForwardRequest) => { error: ErrorCode; body: Uint8Array | null } = () => ({
     error: ErrorCode.NOT_CONTROLLER,
@@ -93,7 +93,7 @@ export class FakeBroker implements BrokerContext {
   readonly transactions = new FakeTransactions()
   readonly producerIds: ProducerIdBlocks
   readonly sharePartitions: FakeSharePartitions
-  /** Returned buffers are overwritten, so that a late access makes a test fail. */
+  /** A pool that overwrites returned buffers, so that any use after release fails the test. */
   readonly buffers: BufferPool
   readonly fetchSessions: FetchSessionCache
   readonly failures: BrokerFailures

@@ -15,7 +15,7 @@ export class FakeGroups implements Groups {
   dropped = 0
   starting = false
   hasShareState = true
-  /** What this broker knows about every group. */
+  /** The view that this broker returns for any group id. */
   group: GroupView | null = null
 
   submit<R>(call: GroupCall<R>): () => void {
@@ -56,7 +56,7 @@ export class FakeGroups implements Groups {
     return []
   }
 
-  /** The oldest request without a response, which must be of this kind. */
+  /** Takes the oldest unanswered request, which must be of this kind. */
   next<K extends Kind>(kind: K): Of<K> {
     const asked = this.asked.shift()
     if (asked?.kind !== kind) throw new Error(`asked for ${asked?.kind}, not ${kind}`)
@@ -76,7 +76,7 @@ export interface GroupHarness extends Harness {
   readonly client: TestClient
 }
 
-/** A listener whose broker coordinates groups as the test says, with the topic `t`. */
+/** Creates a listener with the topic `t` and a fake group coordinator that the test controls. */
 export function groupHarness(options: HarnessOptions = {}): GroupHarness {
   const parts = harness(options)
   const groups = new FakeGroups()

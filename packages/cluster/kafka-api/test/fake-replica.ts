@@ -65,11 +65,11 @@ export class FakeReplica implements Replica {
   error: ErrorCode = ErrorCode.NONE
   appendError: ErrorCode = ErrorCode.NONE
   latestError: ErrorCode = ErrorCode.NONE
-  /** There are no followers to wait for. */
+  /** If true, appends are committed without waiting for followers. */
   hasNoFollowers = true
-  /** What waits until followers have deleted records, too. */
+  /** The record deletions that are waiting for followers. */
   readonly deletions = new Set<object>()
-  /** Reads complete later, as from a disk. */
+  /** If true, reads complete asynchronously, as disk reads do. */
   readsFromDisk = false
   readErrors = 0
   producers: ProducerView[] = []
@@ -83,7 +83,7 @@ export class FakeReplica implements Replica {
   logAppendTime = false
   registrations = 0
   readonly watchers = new Set<() => void>()
-  /** Callers that wait for a disk that does not keep up; null while it does. */
+  /** Callbacks waiting for a slow disk, or null while the disk keeps up. */
   behind: (() => void)[] | null = null
   private known = { state: '', revision: 0 }
   private readonly world: World
@@ -96,7 +96,7 @@ export class FakeReplica implements Replica {
     this.partition = partition
   }
 
-  /** Transactions need no confirmation. */
+  /** Appends transactional batches without asking a coordinator for confirmation. */
   readonly transactions: ReplicaTransactions & CoordinatedTransactions = {
     append: (batch, acks, answer, transaction) => {
       this.producedTransactions.push(transaction)
@@ -112,10 +112,10 @@ export class FakeReplica implements Replica {
     },
   }
 
-  /** It keeps views of the batches. */
+  /** True because this fake keeps views of the batches, so their request buffers must not be recycled. */
   hasStaged = true
 
-  /** Tests change the fields directly, so it compares them. */
+  /** Detects changes by comparing the fields, because tests set them directly. */
   get revision(): number {
     const { error, leaderEpoch, logStart, highWatermark, endOffset, firstOpenOffset, diverging } = this
     const state = JSON.stringify([error, leaderEpoch, logStart, highWatermark, endOffset, firstOpenOffset, diverging])
@@ -158,7 +158,7 @@ export class FakeReplica implements Replica {
     })
   }
 
-  /** The followers have copied everything. */
+  /** Advances the high watermark to the log end, as if the followers had copied everything. */
   replicate(): void {
     this.highWatermark = this.endOffset
     const ready = this.waiting.filter(({ end }) => end <= this.highWatermark)

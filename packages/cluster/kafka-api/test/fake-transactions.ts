@@ -7,7 +7,10 @@ import type { TransactionRequest, TransactionView } from '@millrace/transactions
 type Kind = TransactionRequest['kind']
 type Of<K extends Kind> = Extract<TransactionRequest, { kind: K }>
 
-/** Records the requests to the transaction coordinator; the test responds to them. Without a test that does so, every request fails. */
+/**
+ * Records requests to the transaction coordinator for the test to answer. Every request fails until the test sets
+ * `error` to NONE.
+ */
 export class FakeTransactions implements Transactions {
   readonly asked: TransactionRequest[] = []
   error: ErrorCode = ErrorCode.NOT_COORDINATOR

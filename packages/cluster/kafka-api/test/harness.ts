@@ -26,9 +26,9 @@ export interface HarnessOptions {
   readonly config?: Partial<BrokerConfig>
   readonly listener?: string
   readonly security?: (broker: FakeBroker) => ListenerSecurity
-  /** Its clients are inside of nodes. */
+  /** Whether the listener serves the nodes' internal clients. */
   readonly isForNodes?: boolean
-  /** Gets what administrative requests have changed. */
+  /** Receives the changes made by administrative requests. */
   readonly changed?: (record: ChangeRecord) => void
 }
 
@@ -60,7 +60,7 @@ export interface Answer<R> {
   readonly value: R
 }
 
-/** A client that encodes and decodes with the declarations of the messages. */
+/** A client that encodes requests and decodes responses with the message schemas. */
 export class TestClient {
   readonly end: ClientEnd
   clientId: string | null = 'test'
@@ -84,12 +84,12 @@ export class TestClient {
     this.end.send(this.frame(api, version, request))
   }
 
-  /** The oldest request has no response. */
+  /** Stops expecting a response to the oldest request. */
   forgetFirst(): void {
     this.asked.shift()
   }
 
-  /** The newest request has no response. */
+  /** Stops expecting a response to the newest request. */
   forgetLast(): void {
     this.asked.pop()
   }

@@ -39,7 +39,9 @@ function allow(operation: Operation, resourceType: ResourceType, resourceName: s
   return { permission: 'allow', operation, resourceType, resourceName, pattern: 'literal', principal, host: '*' }
 }
 
-/** A listener with an authorizer, in front of a real shard or of a coordinator whose responses the test gives. */
+/**
+ * Creates a listener with an authorizer, backed by a real group shard or by a fake coordinator that the test controls.
+ */
 function controlled() {
   const { broker, connect } = harness({
     properties: {

@@ -1,4 +1,4 @@
-// What one client can make a node keep or compute: the limits that have no setting, and the values of those that have one.
+// Tests the limits on the memory and CPU that one client can make a node use, both fixed and configurable.
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import {
   ConsumerGroupHeartbeatApi,
@@ -225,7 +225,7 @@ test('a request to end transactions by hand may name 20,000 partitions', () => {
     const answer = client.ask(WriteTxnMarkersApi, 1, { markers: [{ ...marker, transactionVersion: 0, topics }] })
     return answer.markers[0]?.topics[0]?.partitions.at(-1)?.errorCode
   }
-  // The test's coordinator takes markers without naming their partitions.
+  // The fake coordinator returns no per-partition results, so an accepted request has no error code.
   expect([20_000, 20_001].map(errorOf)).toEqual([undefined, ErrorCode.INVALID_REQUEST])
   expect(broker.transactions.markers).toHaveLength(1)
 })

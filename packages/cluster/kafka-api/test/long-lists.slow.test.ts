@@ -77,7 +77,7 @@ describe('what a request names many times is asked for once', () => {
   })
 })
 
-/** As if clients did not read their answers: then each has less. */
+/** Exhausts the response budget, as unread responses would, which lowers the size limit of each response. */
 function exhaust(listener: KafkaListener): () => void {
   const { responseBudget } = listener as ServingListener
   const bytes = responseBudget.limit
@@ -171,7 +171,7 @@ describe('an answer has a limit, and clients ask again for the rest', () => {
         node.broker.image.set({ kind: 'topic', name: `topic-${at}` }, 'leader.replication.throttled.replicas', long)
       }
       const errors = describeTopics(node, 1100)
-      // Each has the text twice: as the value and as the synonym that supplies it.
+      // Each result contains the text twice: as the value and as its synonym.
       expect(errors.lastIndexOf(ErrorCode.NONE)).toBeCloseTo((64 * MIB) / 70_000, -2)
       expect(new Set(errors.slice(1050))).toEqual(new Set([ErrorCode.INVALID_REQUEST]))
     })
@@ -258,7 +258,7 @@ test('DeleteAcls refuses to compare many filters with many ACLs', () => {
   connect().send(DeleteAclsApi, 3, { filters: [filter] })
   connect().receive()
   expect(broker.controller.requests).toHaveLength(1)
-  // Tools that manage ACLs name the resource of each one, which is found without a comparison with all others.
+  // ACL management tools name a resource in each filter, so their filters need no scan of all ACLs.
   const ofTopics = Array.from({ length: 10_000 }, (_, at) => ({
     ...filter,
     resourceTypeFilter: 2,

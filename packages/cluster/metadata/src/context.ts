@@ -5,7 +5,7 @@ import type { ImageState } from './image/state.ts'
 
 /** The settings of the controller's machine. */
 export interface MachineConfig {
-  /** For topic ids, and for the choice between brokers that are equally suitable. */
+  /** The source of randomness for topic ids and for breaking ties between brokers. */
   readonly random: Random
   /** The controller's server.properties as text: the defaults for settings that are not in the metadata. */
   readonly properties: Properties
@@ -17,7 +17,7 @@ export interface MachineConfig {
 export interface MachineContext {
   readonly state: ImageState
   readonly splitter: DecisionSplitter
-  /** Some node may run a release that knows no split decisions. */
+  /** Whether some node may be running a release that does not support split decisions. */
   readonly hasOlderNodes: boolean
   readonly config: Required<MachineConfig> & {
     readonly maxPartitions: number

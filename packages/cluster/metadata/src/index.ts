@@ -43,7 +43,10 @@ export function createImage(): FollowedImage {
 }
 export { applyCost } from './image/changes.ts'
 
-/** Lets the image of a machine free its copy of the partitions that the committed image has just changed in the same way. */
+/**
+ * Saves memory by making the controller's `proposed` image share the partitions that are now identical in the
+ * `committed` image.
+ */
 export function shareMemory(proposed: ClusterImage, committed: ClusterImage, changes: ImageChanges): void {
   if (proposed instanceof ImageState && committed instanceof ImageState) proposed.share(committed, changes)
 }

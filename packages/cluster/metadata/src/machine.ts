@@ -44,11 +44,11 @@ import { createPartitions, createTopics, deleteTopics, MAX_UNSPLIT_PARTITIONS } 
 export interface ControllerMachine {
   /** The state on which decisions are based. It includes records that are not committed yet. */
   readonly image: ClusterImage
-  /** `nowMs` is the wall time, for decisions that expire. There are none yet. */
+  /** Decides a request. `nowMs` is the wall-clock time, which no decision uses yet. */
   handle<K extends RequestKind>(request: RequestOf<K>, nowMs: number): Decision<ResponseOf<K>>
   /**
-   * As `handle`, but in a large cluster in parts of bounded work. While there are older nodes, which could not complete it, the decision is
-   * one part.
+   * Like `handle`, but in a large cluster it splits the decision into parts of bounded work. It does not split while
+   * there are older nodes, which could not finish an interrupted decision.
    */
   decide<K extends RequestKind>(
     request: RequestOf<K>,
@@ -56,9 +56,9 @@ export interface ControllerMachine {
   ): SplitDecision<ResponseOf<K>>
   /** The number of partitions that decisions have visited, as a measure of their work. */
   readonly visited: number
-  /** The number of partitions whose preferred leader is this broker, and that another one leads. */
+  /** The number of partitions that prefer this broker as their leader but are led by another broker. */
   displacedLeaders(brokerId: number): number
-  /** `index` is the index of the log entry with this record. */
+  /** Applies a record. `index` is the index of the log entry that contains it. */
   replay(record: MetadataRecord, index: number): void
   /** The state as a snapshot, which an image can load. */
   snapshot(): Uint8Array
@@ -135,9 +135,10 @@ export function createControllerMachine(config: MachineConfig, from?: ClusterIma
       const splits = hasSplitDecisions(state)
       splitter.begin(splits ? LIMITS.decisionPartitions : Infinity)
       const decision = yield* dispatch({ ...context, hasOlderNodes }, request)
-      // The broker that registers may be the older node.
+      // Never enable splitting during a registration, because the registering broker may run an older release.
       if (splits || !shouldSplit(state) || hasOlderNodes || request.kind === 'registerBroker') return decision
-      // A part of its own would delay the decision, and callers rely on what they checked just before.
+      // Append the mark to this decision. A separate part would delay the decision, and invalidate checks that callers
+      // have just made.
       return { ...decision, records: [...decision.records, SPLIT_DECISIONS] }
     },
     get visited() {
@@ -150,8 +151,8 @@ export function createControllerMachine(config: MachineConfig, from?: ClusterIma
 }
 
 /**
- * Whether the cluster is large enough for split decisions. If it may have come from a release without them, they would
- * prevent a rollback. It then waits for its finalization, or until it has more partitions than such a release allows.
+ * Whether the cluster should start using split decisions. They prevent a rollback to a release without them, so an
+ * upgraded cluster waits until it is finalized or has more partitions than that release supports.
  */
 function shouldSplit(state: ImageState): boolean {
   if (state.partitionCount <= LIMITS.undividedPartitions) return false
@@ -175,7 +176,10 @@ function* partsToWrite<R>(image: ClusterImage, parts: SplitDecision<R>): SplitDe
   return step.value
 }
 
-/** Writes the cluster id and what must be the same on all nodes from the first entry on. Clusters of older releases get the SCRAM salt secret later. */
+/**
+ * Writes the cluster id and the state that all nodes must share from the first entry on. Clusters created by older
+ * releases get the SCRAM salt secret later.
+ */
 function formCluster(
   { state, config }: MachineContext,
   { clusterId, isFinalized = false }: RequestOf<'formCluster'>,

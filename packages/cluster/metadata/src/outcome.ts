@@ -5,7 +5,10 @@ import type { Outcome, ReplicaName } from './requests.ts'
 /** The outcome of a successful request. */
 export const succeeded: Outcome = Object.freeze({ error: ErrorCode.NONE, message: null })
 
-/** A response cannot carry a string of more than 32,767 bytes, and a message may repeat names from the request that are as long. */
+/**
+ * The length limit for error messages. They can quote long names from the request, and a response string is limited to
+ * 32,767 bytes.
+ */
 const MAX_MESSAGE_LENGTH = 8000
 
 /** Thrown to reject one part of a request; it never leaves this package. */

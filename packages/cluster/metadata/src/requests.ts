@@ -15,9 +15,9 @@ export interface Outcome {
 
 export interface NewTopic {
   readonly name: string
-  /** -1 for the default, or if `assignments` has the replicas. */
+  /** The number of partitions, or -1 to use the default or `assignments`. */
   readonly partitions: number
-  /** -1 for the default, or if `assignments` has the replicas. */
+  /** The replication factor, or -1 to use the default or `assignments`. */
   readonly replicationFactor: number
   /** The replicas of each partition; empty to let the controller place them. */
   readonly assignments: readonly { readonly partition: number; readonly replicas: readonly number[] }[]
@@ -26,7 +26,7 @@ export interface NewTopic {
 
 export interface NewTopicResult extends Outcome {
   readonly name: string
-  /** Zeros unless the topic was created. */
+  /** The new topic's id, or the zero UUID if the topic was not created. */
   readonly topicId: Uuid
   readonly partitions: number
   readonly replicationFactor: number
@@ -67,7 +67,7 @@ export interface RegisterBroker {
   readonly directories: readonly Uuid[]
   /** The ids of the log directories that cannot be used; {@link UNASSIGNED} if an id could not be read. */
   readonly offlineDirectories?: readonly Uuid[]
-  /** Their paths, in the same order. */
+  /** The paths of `offlineDirectories`, in the same order. */
   readonly offlinePaths?: readonly string[]
   readonly flushMode: 'fsync' | 'pagecache'
   readonly protocolVersion: number
@@ -76,11 +76,11 @@ export interface RegisterBroker {
   readonly damaged: readonly ReplicaName[]
   /** The generations of the online directories. A directory without one is not checked. */
   readonly generations: readonly DirectoryGeneration[]
-  /** Older brokers do not send it. */
+  /** The state of the broker's log directories. Older brokers do not send it. */
   readonly disks?: { readonly logDirs: readonly LogDirReport[] } | null
-  /** As far as the broker knows, all lower producer ids were allocated. */
+  /** The first producer id that has not been allocated, as far as the broker knows. */
   readonly nextProducerId?: number | null
-  /** The registered incarnation is known to be alive, so this registration is rejected. */
+  /** True if the currently registered incarnation is known to be alive, in which case this registration is rejected. */
   readonly previousIsLive: boolean
 }
 
@@ -93,12 +93,13 @@ export interface QuarantineReport extends ReplicaName {
   /** The partition epoch that the broker knew. A report with another epoch is ignored; the broker resends it if it is still true. */
   readonly partitionEpoch: number
   /**
-   * The replica has no log, or an empty one that is not treated as complete: as far as the broker can see nothing was ever written to it.
+   * True if the broker sees no sign that the replica ever had records: it has no log, or an empty log that is not
+   * trusted as complete.
    */
   readonly blank: boolean
-  /** The replica was in quarantine before the current leader epoch began, so it has not led in it. */
+  /** True if the replica was quarantined before the current leader epoch began, and so has not led in it. */
   readonly hasNotLed: boolean
-  /** The replica may have acknowledged records in the current leader epoch, and asks for a new one, in which these do not count. */
+  /** Requests a new leader epoch, to invalidate any acknowledgements that the replica sent in the current one. */
   readonly revokesAcks?: boolean
 }
 
@@ -107,9 +108,9 @@ export interface MissingRecords extends ReplicaName {
   readonly leaderEpoch: number
   readonly from: number
   readonly to: number
-  /** The leader epoch of the last of these records. */
+  /** The leader epoch of the last missing record. */
   readonly writtenEpoch: number
-  /** The first epoch after it in the leader's log. Earlier releases do not send it. */
+  /** The first epoch after `writtenEpoch` in the leader's log. Earlier releases do not send it. */
   readonly nextEpoch?: number | null
 }
 
@@ -136,7 +137,7 @@ export interface IsrProposal extends ReplicaName {
   readonly leaderEpoch: number
   readonly partitionEpoch: number
   readonly isr: readonly { readonly brokerId: number; readonly brokerEpoch: number }[]
-  /** The leader offers the partition to these followers, which it cannot reach. `isr` is the current ISR. */
+  /** Followers that the leader cannot reach and offers to resign to. If this is set, `isr` is the current ISR. */
   readonly resignsTo?: readonly number[]
 }
 
@@ -167,9 +168,9 @@ export interface ElectionResult extends Outcome {
 
 export interface ScramChange {
   readonly user: string
-  /** Null if the client sent one that does not exist. */
+  /** The SCRAM mechanism, or null if the client sent an unknown one. */
   readonly mechanism: ScramMechanism | null
-  /** Null removes the credential. */
+  /** The new credential, or null to remove it. */
   readonly credential: ScramCredential | null
 }
 
@@ -202,7 +203,7 @@ export interface Requests {
     }
     response: readonly (Outcome & ConfigTarget)[]
   }
-  /** The older form: the given settings replace all settings of the resource. */
+  /** The legacy AlterConfigs request, which replaces all settings of a resource. */
   alterConfigs: {
     request: {
       readonly resources: readonly (ConfigTarget & {
@@ -212,7 +213,10 @@ export interface Requests {
     }
     response: readonly (Outcome & ConfigTarget)[]
   }
-  /** The broker epoch is the index of the entry with these records. `brokerEpoch` is set only if this incarnation was registered before. */
+  /**
+   * Registers a broker. Its broker epoch is the index of the resulting log entry, so the response has a `brokerEpoch`
+   * only if this incarnation was already registered.
+   */
   registerBroker: { request: RegisterBroker; response: Outcome & { readonly brokerEpoch: number | null } }
   heartbeat: {
     request: {
@@ -222,7 +226,7 @@ export interface Requests {
       readonly wantFence: boolean
       readonly wantShutdown: boolean
       readonly offlineDirectories: readonly Uuid[]
-      /** Their paths, in the same order. Older brokers do not send them. */
+      /** The paths of the offline directories, in the same order. Older brokers do not send them. */
       readonly offlinePaths?: readonly string[]
       /** The log directories whose disk is full. */
       readonly fullDirectories?: readonly Uuid[]
@@ -245,7 +249,7 @@ export interface Requests {
     }
     response: Outcome
   }
-  /** A broker has written new generations into its log directories. */
+  /** Records the new generations that a broker has written into its log directories. */
   reportGenerations: {
     request: {
       readonly brokerId: number
@@ -254,21 +258,23 @@ export interface Requests {
     }
     response: Outcome
   }
-  /** The broker is dead or unreachable. Nothing changes if this incarnation is fenced already. */
+  /** Fences a dead or unreachable broker. Nothing changes if this incarnation is already fenced. */
   fenceBroker: { request: { readonly brokerId: number; readonly brokerEpoch: number }; response: Outcome }
-  /** As `fenceBroker`, for brokers that were found dead together. Those with another epoch are left out. */
+  /** Like `fenceBroker`, for several brokers that failed together. Entries with a stale broker epoch are ignored. */
   fenceBrokers: {
     request: { readonly brokers: readonly { readonly brokerId: number; readonly brokerEpoch: number }[] }
     response: Outcome
   }
-  /** Makes the elections that an earlier controller left undone when it failed in a split decision. The response is the number of changes. */
+  /**
+   * Runs the elections left undone by a controller that failed during a split decision. Returns the number of changes.
+   */
   settlePartitions: { request: object; response: number }
   unregisterBroker: { request: { readonly brokerId: number }; response: Outcome }
   alterPartitions: {
     request: { readonly brokerId: number; readonly brokerEpoch: number; readonly items: readonly IsrProposal[] }
     response: readonly IsrResponse[]
   }
-  /** The broker has quarantined some of its replicas. */
+  /** Reports replicas that a broker has quarantined. */
   quarantine: {
     request: {
       readonly brokerId: number
@@ -282,7 +288,7 @@ export interface Requests {
     request: { readonly brokerId: number; readonly brokerEpoch: number; readonly missing: readonly MissingRecords[] }
     response: readonly ReplacedLeader[]
   }
-  /** Each partition is decided separately. The response has the order of the request. */
+  /** Starts or cancels reassignments, each partition independently. The results are in request order. */
   alterReassignments: {
     request: {
       readonly partitions: readonly Reassignment[]
@@ -291,7 +297,9 @@ export interface Requests {
     }
     response: readonly ReassignmentResult[]
   }
-  /** The reassignments in progress of these partitions, or (null) of all. Unknown topics and partitions are left out. */
+  /**
+   * Lists the ongoing reassignments of these partitions, or of all if `topics` is null. Unknown partitions are omitted.
+   */
   listReassignments: {
     request: { readonly topics: readonly { readonly name: string; readonly partitions: readonly number[] }[] | null }
     response: readonly PartitionImage[]
@@ -299,12 +307,15 @@ export interface Requests {
   electLeaders: {
     request: {
       readonly election: 'preferred' | 'unclean'
-      /** Null: all partitions. The response then leaves out those that needed no election. */
+      /** The partitions, or null for all. With null, the response omits partitions that needed no election. */
       readonly partitions: readonly { readonly topic: string; readonly partition: number }[] | null
     }
     response: readonly ElectionResult[]
   }
-  /** Makes preferred replicas that are in sync the leaders again, on all brokers or on these. The response is their number. */
+  /**
+   * Returns leadership to in-sync preferred replicas, on the given brokers or on all. The response is the number of
+   * leaders changed.
+   */
   balanceLeaders: { request: { readonly brokers?: readonly number[] }; response: number }
   /** One step of automatic balancing. */
   balanceReplicas: BalancerStep
@@ -312,17 +323,17 @@ export interface Requests {
   createAcls: { request: { readonly acls: readonly Acl[] }; response: readonly Outcome[] }
   /** The response has the deleted ACLs of each filter. */
   deleteAcls: { request: { readonly filters: readonly AclFilter[] }; response: readonly (readonly Acl[])[] }
-  /** All changes of a user are made or none. The response has each user once. */
+  /** Applies each user's changes atomically. The response lists each user once. */
   alterScramCredentials: {
     request: { readonly changes: readonly ScramChange[] }
     response: readonly (Outcome & { readonly user: string })[]
   }
-  /** All changes of an entity are made or none. The response has the order of the request. */
+  /** Applies each entity's changes atomically. The results are in request order. */
   alterQuotas: {
     request: { readonly changes: readonly QuotaChange[]; readonly validateOnly: boolean }
     response: readonly Outcome[]
   }
-  /** No level is raised while a node runs a release without it. */
+  /** Changes feature levels. A level is raised only if all nodes support it. */
   updateFeatures: {
     request: {
       readonly updates: readonly FeatureUpdate[]
@@ -332,12 +343,18 @@ export interface Requests {
     }
     response: Outcome
   }
-  /** A broker's bucket and prefix; empty if it has none. The cluster adopts none while there are `outdatedNodes`. */
+  /**
+   * Reports a broker's bucket and prefix, or an empty string if it has none. The cluster adopts no location while there
+   * are `outdatedNodes`.
+   */
   locateTier: {
     request: { readonly brokerId: number; readonly location: string; readonly outdatedNodes: readonly number[] }
     response: Outcome
   }
-  /** `purged` are deleted topics whose objects were removed. The response has the errors of `commits`, then those of `purged`. */
+  /**
+   * Commits changes to remote tiers. `purged` lists deleted topics whose objects have been removed. The response has
+   * the errors for `commits`, followed by those for `purged`.
+   */
   commitTiers: {
     request: {
       readonly brokerId: number

@@ -2,26 +2,26 @@ import type { MetadataRecord } from './records/records.ts'
 import type { Decision } from './requests.ts'
 
 /**
- * A decision that is made in parts. It yields the records of each part but the last, and returns those with the response. Each part is
- * replayed before the next one is computed, and no other decision comes in between.
+ * A decision that is made in parts. The generator yields each part's records, and returns the last part together with
+ * the response. Each part is replayed before the next is computed, and no other decision runs in between.
  *
  * The controller may fail after any part, so every prefix must be a legal state:
  *
- * - A change that takes something away (a broker leaves, `min.insync.replicas` falls) is written after its effects on partitions. Until
- *   then the request has not happened, and whoever made it repeats it.
- * - A change that allows something (a broker returns, unclean elections are enabled) is written before its effects. The next controller
- *   makes the missing elections with `settlePartitions`.
+ * - A change that takes something away (a broker leaves, `min.insync.replicas` falls) is written after its effects on
+ *   partitions. Until then the request has not taken effect, and its sender retries it.
+ * - A change that allows something (a broker returns, unclean elections are enabled) is written before its effects. The
+ *   next controller runs the missing elections with `settlePartitions`.
  */
 export type SplitDecision<R> = Generator<readonly MetadataRecord[], Decision<R>, void>
 
-/** Some steps of a decision. They return the records of the part that is still open. */
+/** A stage of a split decision. It yields completed parts, and returns the records of the part that is still open. */
 export type PartSteps = Generator<readonly MetadataRecord[], MetadataRecord[], void>
 
 /** Counts the work of decisions, and ends a part when it is full. */
 export class DecisionSplitter {
-  /** The partitions that all decisions have visited. */
+  /** The total number of partitions that decisions have visited. */
   visited = 0
-  /** The partitions in one part of the current decision; infinite if it is atomic. */
+  /** The number of partitions per part of the current decision, or Infinity if the decision is atomic. */
   size = Infinity
   private partStart = 0
 
@@ -42,7 +42,7 @@ export class DecisionSplitter {
   *each<T>(items: Iterable<T>, decide: (item: T) => MetadataRecord | null, open: MetadataRecord[] = []): PartSteps {
     let records = open
     for (const item of items) {
-      // No other item's record changes this item, so it is still current after the part.
+      // This item stays valid across the end of a part, because no other item's record changes it.
       if (this.isFull) records = yield* this.endPart(records)
       this.visited++
       const record = decide(item)
@@ -58,7 +58,10 @@ export class DecisionSplitter {
   }
 }
 
-/** All parts of a decision as one. Only for a decision that was begun as atomic, because no part is replayed. */
+/**
+ * Runs a decision to completion. The decision must have been started as atomic, because no parts are replayed in
+ * between.
+ */
 export function runAtomically<R>(parts: SplitDecision<R>): Decision<R> {
   const step = parts.next()
   if (step.done !== true) throw new Error('an atomic decision was divided')

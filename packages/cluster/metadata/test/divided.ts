@@ -11,7 +11,7 @@ import { SeededRandom } from '../../runtime/src/random.ts'
 
 type Request = RequestOf<RequestKind>
 
-/** These requests reach the same state if they are repeated after any of their parts. */
+/** The requests that reach the same state if they are interrupted after any part and then repeated. */
 const REPEATABLE: ReadonlySet<RequestKind> = new Set([
   'registerBroker',
   'unregisterBroker',
@@ -34,7 +34,7 @@ const DIVIDED: ReadonlySet<RequestKind> = new Set([
   'replaceLeaders',
 ] as const)
 
-/** What the comparisons have met, so that a test can tell that they were not trivial. */
+/** Counts the cases that the comparisons have covered, so that a test can check that they were not trivial. */
 export const met = { divided: 0, byRule: 0, exceptions: 0, settled: 0 }
 
 /** A controller that has taken over, and a node that follows its log from a snapshot. */
@@ -111,7 +111,10 @@ export function compareDivided(from: FollowedImage, properties: Properties, requ
   expect(brokers(fork)).toEqual(brokers(atomic))
 }
 
-/** The partitions that any new controller would change: those where unclean elections are enabled and passed over a quarantined replica. */
+/**
+ * Returns the partitions that any new controller would change, because they allow unclean elections and an election
+ * skipped a quarantined replica.
+ */
 function unsettled(image: FollowedImage, properties: Properties): readonly string[] {
   const fork = new Fork(image, properties)
   const before = partitionsOf(fork.follower)
@@ -139,12 +142,12 @@ function checkTakeover(
     decide()
     checkLegal(next.follower)
   }
-  // A broker that was about to leave may have led once more. Then epochs are higher, blank replicas have got a directory, and
-  // brokers that left with it may have dropped out of the ELR, as if they had left before.
+  // Compare loosely, because a departing broker may have been elected once more. In that case epochs are higher, blank
+  // replicas have a directory, and brokers that left with it may have dropped out of the ELR.
   const expected = partitionsOf(due)
   const essence = (partition: PartitionImage, at: number): unknown => {
     if (exempt.has(partitionIdKey(partition))) return null
-    // A reassignment does not complete with an unclean election, but with any decision after it.
+    // Skip this case: an unclean election does not complete a reassignment, but any later decision does.
     const { removingReplicas = [], leaderRecovery: dueRecovery } = expected[at] ?? {}
     if (removingReplicas.length > 0 && dueRecovery === 'recovering') return null
     const { leader, isr, elr, replicas, lastKnownElr, leaderRecovery, lostToEpoch, staleLeaderEpoch } = partition

@@ -41,7 +41,7 @@ export class Harness {
 
   ask<K extends RequestKind>(request: RequestOf<K>): ResponseOf<K> {
     const { records, response } = this.machine.handle(request, 0)
-    // So every test of a decision also tests its divided form.
+    // In small clusters, also run the decision in parts, so that every test covers the split form too.
     if (
       records.length > 0 &&
       this.image.topics.size < 20 &&
@@ -52,7 +52,7 @@ export class Harness {
     return response
   }
 
-  /** Writes these records, which may also be some that only an earlier release would write. */
+  /** Commits these records directly, which lets tests write records that only an earlier release would produce. */
   commit(records: readonly MetadataRecord[]): void {
     this.records = records
     this.changes = null
@@ -164,7 +164,7 @@ export class Harness {
     return answer?.error as number
   }
 
-  /** Reassigns a partition to these replicas, or (null) cancels the reassignment. Returns the error code. */
+  /** Reassigns a partition to these replicas, or cancels its reassignment if they are null. Returns the error code. */
   reassign(
     topic: string,
     replicas: readonly number[] | null,

@@ -19,11 +19,11 @@ import { SeededRandom } from '../../runtime/src/random.ts'
 
 const STEPS = 600
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
-/** Together they reach the rare states that the last tests expect. */
+/** Seeds that together reach the rare states which the final tests in this file check for. */
 const VARIED = [1, 2]
 const SEEDS = [...new Set([...VARIED, ...Array.from({ length: 2 * inject('depth') }, (_, at) => FIRST + at)])]
 
-/** Few, so that they are used again. */
+/** A small pool of topic names, so that names are reused. */
 const NAMES = [OFFSETS_TOPIC, ...Array.from({ length: 11 }, (_, at) => `t${at}`)]
 
 /** A model of the brokers' data, which the controller cannot see: the number of acknowledged records in each broker's directory. */
@@ -142,7 +142,10 @@ class World {
     this.harness.register(brokerId, { directories: this.directories.get(brokerId) as Uuid[], damaged, ...more })
   }
 
-  /** The records that this broker's replicas may lose in an unclean restart. Losses that the broker notices are reported as damage. */
+  /**
+   * Simulates the data that a broker's replicas may lose in an unclean restart. Returns the partitions whose loss the
+   * broker would notice and report as damaged.
+   */
   lose(brokerId: number, mode: 'fsync' | 'pagecache'): { topicId: Uuid; partition: number }[] {
     const damaged: { topicId: Uuid; partition: number }[] = []
     for (const partition of this.harness.image.partitionsOf(brokerId)) {
@@ -231,7 +234,9 @@ class World {
     }
   }
 
-  /** The leader proposes an ISR with followers that caught up and without some members; sometimes with old epochs. */
+  /**
+   * Makes a leader propose an ISR that adds caught-up followers and drops some members, sometimes with stale epochs.
+   */
   alterIsr(): void {
     const partition = this.pick(this.partitions().filter(({ leader }) => leader !== -1))
     if (partition === undefined) return
@@ -243,7 +248,7 @@ class World {
     })
     const stale = this.chance(0.1)
     const oldMember = this.chance(0.1)
-    // Before it is proposed, the follower's log is equal to the leader's.
+    // A follower catches up with the leader's log before it is proposed for the ISR.
     const before = new Map(log.held)
     const led = log.held.get(describeLocation(partition, partition.leader)) ?? 0
     for (const id of isr) log.held.set(describeLocation(partition, id), led)
@@ -271,7 +276,7 @@ class World {
       must(!stale && !oldMember, 'only a proposal with present epochs changes the ISR')
   }
 
-  /** A leader offers its partition to any brokers; sometimes with an old epoch. */
+  /** Makes a leader offer to resign in favor of random brokers, sometimes with a stale epoch. */
   resign(): void {
     const partition = this.pick(this.partitions().filter(({ leader, elr }) => leader !== -1 && elr.length > 0))
     if (partition === undefined) return
@@ -288,7 +293,7 @@ class World {
     must(!stale && elr.includes(now.leader), 'only a present offer counts, and only for the ELR')
   }
 
-  /** Reassigns a partition to any brokers, also to stopped or unknown ones, and during another reassignment. */
+  /** Reassigns a partition to random brokers, including stopped or unknown ones, even during another reassignment. */
   reassign(): void {
     const partition = this.pick(this.partitions())
     if (partition === undefined) return
@@ -325,7 +330,7 @@ class World {
     if (this.harness.image.brokers.has(brokerId)) this.log(partition).held.set(describeLocation(partition, brokerId), 0)
   }
 
-  /** All brokers of a partition without records restart before they have created its log, one step at a time. */
+  /** Restarts all brokers of an empty partition before they have created its log, one action per call. */
   blank(): void {
     const next = this.restarts.shift()
     if (next !== undefined) return next()
@@ -466,7 +471,8 @@ function checkHistory(world: World, partition: PartitionImage): void {
   }
   const assigned = old.directories.filter((one) => one !== UNASSIGNED)
   const blank = log.acked === 0 && assigned.length < 2
-  // A single replica never shows that it recovers. It was empty if it has no directory, or has just said so.
+  // A partition with one replica is never marked as recovering. It was empty if it has no directory or was just
+  // reported blank.
   const isNew =
     old.replicas.length === 1
       ? assigned.length === 0 || world.reportedBlank === leader
@@ -482,7 +488,7 @@ function checkHistory(world: World, partition: PartitionImage): void {
   for (const [topicPartition, records] of log.held) log.held.set(topicPartition, Math.min(records, held))
 }
 
-/** Removes the data of removed replicas. A replica that surely has all records must stay, unless the removed ones never had any. */
+/** Removes the data of removed replicas, and checks that a complete replica remains unless they never had records. */
 // oxlint-disable-next-line max-params -- a step of a partition.
 function checkRemoval(world: World, partition: PartitionImage, old: PartitionImage, removed: readonly number[]): void {
   if (removed.length === 0) return

@@ -6,12 +6,15 @@ import { sameVoter, tally, voterKey } from './voters.ts'
 
 type Message<K extends RaftMessage['kind']> = Extract<RaftMessage, { kind: K }>
 
-/** A voter with a stalled disk leaves this many election timeouts to the others. It may be the only one that can win. */
+/**
+ * The number of extra election timeouts that a voter with a stalled disk waits. It must still campaign eventually,
+ * because it may be the only voter that can win.
+ */
 const STALLED_TIMEOUTS = 5
 /** The maximum number of election timeouts for which a candidate waits for slow disks. */
 const MAX_TIMEOUTS = 20
 
-/** A tick of a node that is not the leader. */
+/** Advances a non-leader's election timer, and starts an election when it expires. */
 export function tickElection(node: RaftNode): void {
   node.electionElapsed++
   if (node.earlyElectionPause > 0) node.earlyElectionPause--
@@ -20,8 +23,9 @@ export function tickElection(node: RaftNode): void {
 }
 
 /**
- * A tick while the term or the vote is not on disk. The node can send nothing, so its election timeout does not run. A
- * candidate allows the others twice the time that its own vote takes, so that voters with slow disks can elect it.
+ * Handles a tick while the term or vote is still being written. The node cannot send yet, so its election timer is
+ * paused. A candidate also extends its deadline by twice its own write time, so that voters with equally slow disks can
+ * elect it.
  */
 export function tickUnwritten(node: RaftNode): void {
   if (node.role !== 'candidate') return
@@ -45,7 +49,7 @@ export function startElection(node: RaftNode): void {
   requestVotes(node, 'preVote', checkSafeInteger(node.term + 1), false)
 }
 
-/** Starts the election in a new term. The vote for itself counts when it is on disk, see `countOwnVote`. */
+/** Starts an election in a new term. The node's own vote counts only once it is on disk: see `countOwnVote`. */
 export function campaign(node: RaftNode, transfer: boolean): void {
   node.setTerm(checkSafeInteger(node.term + 1), node.config.self)
   node.role = 'candidate'
@@ -75,7 +79,7 @@ function requestVote(
   node.outbox.send(voter, message, kind === 'vote' ? lastIndex : 0)
 }
 
-/** The candidate's vote for itself is on disk, so it counts now. */
+/** Counts the candidate's vote for itself, once that vote is on disk. */
 export function countOwnVote(node: RaftNode): void {
   if (node.role !== 'candidate' || node.votes.has(voterKey(node.config.self))) return
   countVote(node, node.config.self, true)
@@ -93,16 +97,15 @@ export function handlePreVote(node: RaftNode, from: VoterId, message: Message<'p
   // votes.
   if (granted && node.role === 'precandidate') node.becomeFollower(node.term, null)
   node.outbox.send(from, { kind: 'preVoteReply', term: granted ? message.term : node.term, granted })
-  // The other voter rejected it while it still heard from the leader. It is asked again, or both would wait for an election
-  // timeout.
+  // The other voter rejected this node's pre-vote while it could still hear the leader. Request it again, or both nodes
+  // would wait for an election timeout.
   if (hasPriority && node.votes.delete(voterKey(from)))
     requestVote(node, from, { kind: 'preVote', term: checkSafeInteger(node.term + 1), transfer: false })
 }
 
 /**
- * When a leader fails, the others may start pre-votes at the same moment. If two of them have equal logs, the one with
- * the lower id continues. This rule applies only shortly after the start, so that a node that cannot reach the others
- * does not block them.
+ * Breaks the tie between simultaneous pre-votes: with equal logs, the node with the lower id continues. This applies
+ * only shortly after a pre-vote starts, so that a node that cannot reach the others does not block them.
  */
 function hasPriorityOver(node: RaftNode, other: VoterId, { lastIndex, lastTerm }: Message<'preVote'>): boolean {
   const { config, log } = node

@@ -1,15 +1,15 @@
 import { assert, DETACHED_OVERHEAD_BYTES, detachedBytes, type Entry, LIMITS, trackRetained } from '@millrace/base'
 
 /**
- * The newest entries of a log, in memory. `push` adds at the end, `truncateFrom` removes there, and `shrinkTo` removes
- * the oldest ones. The size is the memory that they take.
+ * An in-memory cache of the newest log entries, measured by memory use. `push` and `truncateFrom` change its end, and
+ * `shrinkTo` evicts the oldest entries.
  */
 export class EntryTail {
   #entries: (Entry | null)[] = []
-  /** The position of the first entry. The slots before it are null; they are removed when they are more than half. */
+  /** The array position of the first entry. Earlier slots are null, and are dropped once they exceed half the array. */
   #head = 0
   #bytes = 0
-  /** The entries above this index had to stay at the last `shrinkTo`, whatever their size. */
+  /** The index above which the last `shrinkTo` had to keep entries, regardless of the size limit. */
   #neededAbove = 0
 
   constructor() {
@@ -100,7 +100,7 @@ function memoryBytes(entry: Entry): number {
   return entry.payload.length + DETACHED_OVERHEAD_BYTES
 }
 
-/** The size of an entry in the limits of messages. An entry without payload counts as well. */
+/** The size of an entry for message limits. It includes a fixed overhead, so that empty entries count too. */
 export function entryBytes(entry: Entry): number {
   return entry.payload.length + 32
 }

@@ -6,13 +6,13 @@ type Append = Extract<RaftMessage, { kind: 'append' }>
 type Reply = Extract<RaftMessage, { kind: 'appendReply' }>
 type Offer = Extract<RaftMessage, { kind: 'snapshotOffer' }>
 
-/** Handles an append of this term. Its sender is the leader, and this log is made to match the leader's. */
+/** Handles an append from the current term's leader, making this log match the leader's. */
 export function handleAppend(node: RaftNode, from: VoterId, message: Append): void {
   if (!isWellFormed(message)) return
   recordLeaderContact(node, from)
   const { prevIndex, prevTerm, entries } = message
   if (contradictsCommitted(node, [{ index: prevIndex, term: prevTerm }, ...entries])) return
-  // Below the commit index the logs match, also where this one was trimmed.
+  // Skip the term check below the commit index, where the logs always match and this log may have been trimmed.
   if (prevIndex >= node.knownCommit && node.log.term(prevIndex) !== prevTerm) {
     rejectAppend(node, from, message)
     return
@@ -22,13 +22,13 @@ export function handleAppend(node: RaftNode, from: VoterId, message: Append): vo
   const last = Math.max(prevIndex + entries.length, node.knownCommit)
   node.knownCommit = Math.max(node.knownCommit, Math.min(message.commitIndex, last))
   node.advanceCommit()
-  // The response to new entries waits until they are on disk. Any other one is sent at once, with the index that is on
-  // disk so far: otherwise a node with a slow disk would look dead.
+  // A response to new entries waits until they are on disk. Other responses are sent at once with the current durable
+  // index, so that a node with a slow disk does not look dead.
   const index = isNews ? last : Math.min(last, node.log.durableIndex)
   node.outbox.send(from, reply(node, message.round, { success: true, index }), index)
 }
 
-/** The leader has removed the entries that this node needs. */
+/** Handles the snapshot offer that a leader sends when it no longer has the entries that this node needs. */
 export function handleSnapshotOffer(node: RaftNode, from: VoterId, message: Offer): void {
   recordLeaderContact(node, from)
   const { index, snapshotTerm, round } = message
@@ -39,7 +39,7 @@ export function handleSnapshotOffer(node: RaftNode, from: VoterId, message: Offe
   else node.outbox.send(from, reply(node, round, { index: node.commitIndex }))
 }
 
-/** The sender is the leader of an older term. Without a response it would not learn of the newer term. */
+/** Responds to the leader of an older term, so that it learns of the newer term. */
 export function respondToStaleLeader(node: RaftNode, to: VoterId, message: Append | Offer): void {
   node.outbox.send(to, reply(node, message.round, {}))
 }
@@ -61,7 +61,7 @@ function reply(node: RaftNode, round: number, fields: Partial<Reply>): Reply {
   }
 }
 
-/** A snapshot of the leader is on this node's disk and was applied. */
+/** Called when the leader's snapshot has been written to this node's disk and applied. */
 export function snapshotInstalled(node: RaftNode, index: number, term: number, voterSet: VoterSet): void {
   assert(node.role !== 'leader', 'a leader cannot install a snapshot')
   node.wantedSnapshot = null
@@ -85,8 +85,8 @@ function recordLeaderContact(node: RaftNode, from: VoterId): void {
 }
 
 /**
- * Whether the leader has other entries where this node has committed ones. Raft rules that out, unless a voter was
- * restored from a backup. Following such a leader would mix two histories, so this node ignores it for its whole term.
+ * Whether the leader's entries conflict with entries that this node has committed. That is possible only if a voter was
+ * restored from a backup. Following that leader would mix two histories, so this node ignores it for its whole term.
  */
 function contradictsCommitted(node: RaftNode, positions: readonly LogPosition[]): boolean {
   if (node.conflict?.term === node.term) return true
@@ -109,9 +109,7 @@ function acceptEntry(node: RaftNode, entry: Entry): void {
   if (entry.kind === 'voters') node.membership.append(entry)
 }
 
-/**
- * Returns a position where the logs may match. So the leader goes back by a whole term instead of one entry at a time.
- */
+/** Rejects an append with a hint of where the logs may match, so that the leader can back up a whole term at a time. */
 function rejectAppend(node: RaftNode, from: VoterId, message: Append): void {
   const { index, term: hintTerm } = node.log.findConflictByTerm(message.prevIndex, message.prevTerm)
   node.outbox.send(from, reply(node, message.round, { index, hintTerm, refusedIndex: message.prevIndex }))

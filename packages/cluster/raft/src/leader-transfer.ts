@@ -4,7 +4,10 @@ import type { Progress } from './progress.ts'
 import type { VoterId } from './types.ts'
 import { majority, sameVoter, voterKey } from './voters.ts'
 
-/** A leader with a stalled disk waits for this many heartbeats, in which the others report whether theirs have stalled, too. */
+/**
+ * The number of heartbeats that a leader with a stalled disk waits before a transfer, to learn whether the other disks
+ * have stalled too.
+ */
 const TRANSFER_HEARTBEATS = 5
 
 /**
@@ -21,8 +24,8 @@ export function startTransfer(node: RaftNode, to: VoterId | null): void {
 }
 
 /**
- * Aborts a transfer if the target does not take over within an election timeout, and starts one if the disk has stalled:
- * a leader applies only what is on its own disk, so it can decide nothing.
+ * Aborts a transfer if the target does not take over within an election timeout. Also starts a transfer if the leader's
+ * disk has stalled, because a leader can apply only what is on its own disk.
  */
 export function tickTransfer(node: RaftNode, leadership: Leadership): void {
   const { transfer } = leadership
@@ -36,7 +39,7 @@ export function tickTransfer(node: RaftNode, leadership: Leadership): void {
   if (leadership.replaceableTicks >= TRANSFER_HEARTBEATS * node.config.heartbeatTicks) startTransfer(node, null)
 }
 
-/** The voter with the longest matching log among those that respond; one with a stalled disk only if there is no other. */
+/** Returns the responsive voter with the longest matching log, avoiding voters with stalled disks if possible. */
 export function bestSuccessor(node: RaftNode, leadership: Leadership): Progress | null {
   const ranked = activePeers(node, leadership).toSorted(
     (a, b) => Number(a.stalled) - Number(b.stalled) || b.match - a.match,
@@ -45,8 +48,8 @@ export function bestSuccessor(node: RaftNode, leadership: Leadership): Progress 
 }
 
 /**
- * Whether the other voters with working disks are a majority. Otherwise every leader would have to wait for this disk.
- * A voter that is behind counts if it waits for data from this disk: the next leader sends it.
+ * Whether the other voters with healthy disks form a majority. If not, any leader would have to wait for this disk. A
+ * voter that lags only because it waits for this disk still counts, since the next leader can supply its data.
  */
 function hasHealthyMajority(node: RaftNode, leadership: Leadership): boolean {
   const awaited = Math.min(node.log.durableIndex + 1, node.log.lastIndex)

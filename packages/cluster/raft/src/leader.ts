@@ -41,9 +41,7 @@ export function stepDown(node: RaftNode): void {
   node.becomeFollower(node.term, null)
 }
 
-/**
- * Keeps one progress for each other voter and learner. A peer that stays keeps its progress when the voter set changes.
- */
+/** Keeps one `Progress` per other voter and learner. Remaining peers keep theirs when the voter set changes. */
 export function syncPeers(node: RaftNode): void {
   const leadership = node.leadership as Leadership
   const wanted = [...node.membership.voters, ...node.learners.values()].filter((peer) => !node.isSelf(peer))
@@ -125,9 +123,9 @@ export function propose(node: RaftNode, payload: Uint8Array): LogPosition | Raft
 }
 
 /**
- * One voter at a time, one change at a time, and only after an entry of this term is committed. Otherwise two leaders
- * could have different uncommitted voter sets whose majorities do not overlap, a flaw of single-server changes that was
- * found after the Raft thesis.
+ * Changes the voter set by one voter. Only one change may be in flight, and only after an entry of this term is
+ * committed. Otherwise two leaders could have uncommitted voter sets whose majorities do not overlap, a flaw in
+ * single-server changes that was found after the Raft thesis.
  */
 export function changeVoters(
   node: RaftNode,
@@ -199,8 +197,8 @@ export function advanceLeaderCommit(node: RaftNode): void {
 }
 
 /**
- * The removal of this leader is committed. It asks the voter with the longest matching log to start an election, and
- * steps down.
+ * Called when this leader's own removal is committed. It asks the most up-to-date voter to start an election, and steps
+ * down.
  */
 function stepDownAfterRemoval(node: RaftNode, leadership: Leadership): void {
   const target = bestSuccessor(node, leadership)

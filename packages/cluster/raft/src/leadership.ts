@@ -15,7 +15,9 @@ export interface Leadership {
   uncommitted: { readonly index: number; readonly bytes: number }[]
   uncommittedBytes: number
   transfer: Transfer | null
-  /** For how long this leader's disk has been stalled while the others could have done without it. */
+  /**
+   * The number of ticks for which this leader's disk has been stalled while the other voters had a healthy majority.
+   */
   replaceableTicks: number
 }
 

@@ -98,7 +98,7 @@ export class RaftLog {
     for (const write of this.#inProgress) write.index = Math.min(write.index, from - 1)
   }
 
-  /** A snapshot of the committed entry `index` is on disk. Entries up to `trimTo` are removed. */
+  /** Records that a snapshot at the committed entry `index` is on disk, and removes the entries up to `trimTo`. */
   snapshotTaken(index: number, term: number, trimTo: number): void {
     if (index <= this.snapshotIndex) return
     assert(
@@ -187,7 +187,7 @@ export class RaftLog {
     return this.#tail.slice(this.#writtenTo + 1, this.lastIndex, Number.POSITIVE_INFINITY) ?? []
   }
 
-  /** The position in `#terms` of the term of `index`, which is in the log. */
+  /** Returns the position in `#terms` of the term that contains `index`. The index must be in the log. */
   #run(index: number): number {
     let low = 0
     let high = this.#terms.length - 1

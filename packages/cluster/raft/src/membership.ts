@@ -3,7 +3,7 @@ import type { VoterSet, VotersCodec } from './types.ts'
 import { includesVoter } from './voters.ts'
 
 interface LoggedSet extends VoterSet {
-  /** The index of the entry with this set; for the oldest set, the snapshot's index. */
+  /** The index of the log entry that holds this voter set, or the snapshot's index for the oldest set. */
   readonly index: number
 }
 
@@ -37,7 +37,7 @@ export class Membership {
     return this.#newest.index
   }
 
-  /** Whether the newest set is not known to be committed, and follows one with a single voter. */
+  /** Whether the newest voter set may be uncommitted and replaces a set with a single voter. */
   get followsSoleVoter(): boolean {
     return this.#sets.at(-2)?.voters.length === 1
   }
@@ -46,7 +46,7 @@ export class Membership {
     return includesVoter(this.voters, voter)
   }
 
-  /** Whether the newest set that is known to be committed, or one after it, has this voter. */
+  /** Whether this voter is in the last committed voter set or in any later set. */
   mayHave(voter: VoterId): boolean {
     return this.#sets.some(({ voters }) => includesVoter(voters, voter))
   }

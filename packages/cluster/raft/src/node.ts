@@ -27,13 +27,12 @@ export class RaftNode {
   role: Exclude<RaftRole, 'learner'> = 'follower'
   leader: VoterId | null = null
   /**
-   * The commit index by the leader's messages, or by the leader's own count. `commitIndex` follows when the entries are
-   * on this disk.
+   * The highest index known to be committed. `commitIndex` catches up with it once the entries are on this node's disk.
    */
   knownCommit: number
   commitIndex: number
   readonly mayVote: boolean
-  /** Null unless this node is the leader. */
+  /** The leader's state, or null if this node is not the leader. */
   leadership: Leadership | null = null
   readonly votes = new Map<string, boolean>()
   /** Connected nodes outside the voter set. */
@@ -45,7 +44,8 @@ export class RaftNode {
   electionElapsed = 0
   electionDeadline = 0
   /**
-   * False once the connection to the leader broke. Then this node need not wait for a timeout to vote for another one.
+   * False once the connection to the leader has broken, which lets this node vote for a candidate without waiting for a
+   * timeout.
    */
   leaderReachable = true
   /**
@@ -55,7 +55,7 @@ export class RaftNode {
   earlyElectionPause = 0
 
   hardStateDirty = false
-  /** See the input `disk`. */
+  /** Whether this node's disk has stalled, as reported by the `disk` input. */
   stalled = false
 
   constructor(config: RaftConfig, start: RaftStart) {
@@ -72,8 +72,9 @@ export class RaftNode {
   }
 
   /**
-   * Whether this node may start an election. A removed one still may until the removal is committed: it may be the only node that has the entry, and then the
-   * others cannot elect anybody without it (Raft thesis, section 4.2.2). Its own vote does not count.
+   * Whether this node may start an election. A removed voter still may until its removal is committed, though its own
+   * vote does not count. It might be the only node with that entry, in which case no other node could be elected (Raft
+   * thesis, section 4.2.2).
    */
   get electable(): boolean {
     return this.mayVote && this.membership.mayHave(this.config.self)

@@ -5,13 +5,13 @@ import type { RaftMessage, RaftOutput, RaftSend } from './types.ts'
 interface Queued {
   readonly to: VoterId
   readonly message: RaftMessage
-  /** The index of the entry that must be on disk first; 0 if only the hard state must be. */
+  /** The log index that must be on disk before the message is sent, or 0 if only the hard state must be. */
   readonly durable: number
 }
 
 /**
- * Collects messages and reads until the next `ready`. Every message waits until the hard state of its term is on disk.
- * One that acknowledges entries, or states how long the log is, waits for those entries too.
+ * Collects messages and reads until the next `ready`. Every message waits until its term's hard state is on disk. A
+ * message that acknowledges entries or reports the log's length also waits for those entries.
  */
 export class Outbox {
   #queued: Queued[] = []
@@ -34,7 +34,7 @@ export class Outbox {
     return reads
   }
 
-  /** `hardStateToken` is 0 if the hard state is on disk. */
+  /** Returns and clears the queued messages. `hardStateToken` is 0 if the hard state is already on disk. */
   takeSends(log: RaftLog, term: number, hardStateToken: number): readonly RaftSend[] {
     const queued = this.#queued
     if (queued.length === 0) return []

@@ -9,25 +9,25 @@ import type { VoterId } from '@millrace/base'
  */
 export class Progress {
   readonly peer: VoterId
-  /** The peer has confirmed on this connection that its log matches up to here and is on disk. */
+  /** The highest index that the peer has confirmed, on this connection, as matching and on disk. */
   match = 0
   next: number
   state: 'probe' | 'replicate' | 'snapshot' = 'probe'
-  /** Ticks since its last response. */
+  /** The number of ticks since the peer's last response. */
   silentTicks = 0
-  /** It had all entries of the log at the last heartbeat. */
+  /** Whether the peer had the whole log as of the last heartbeat. */
   caughtUp = false
   ackedRound = 0
-  /** Its store lost durable state, so it counts toward no commit and no quorum. */
+  /** Whether the peer has lost durable state. If so, it counts toward neither commits nor quorums. */
   hasLostState = false
-  /** It reports that its disk has stalled. */
+  /** Whether the peer reports that its disk has stalled. */
   stalled = false
-  /** The last commit index that was sent to it. */
+  /** The last commit index sent to the peer. */
   sentCommit = 0
   heartbeatDue = true
-  /** A probe was sent. The next one waits for the response or for a heartbeat. */
+  /** Whether a probe is in flight. The next probe waits for its response or for a heartbeat. */
   probed = false
-  /** The number of the read in progress for this peer; 0 without one. */
+  /** The id of the store read in progress for this peer, or 0 if there is none. */
   reading = 0
   /** The last index of each append in flight, in order. */
   inflight: number[] = []
@@ -42,7 +42,10 @@ export class Progress {
     return this.hasLostState ? 0 : this.match
   }
 
-  /** The connection broke. Messages in flight are lost, and a restarted peer may have lost entries. */
+  /**
+   * Resets the progress after a broken connection. Messages in flight are lost, and a restarted peer may have lost
+   * entries.
+   */
   reconnect(): void {
     const next = this.match + 1
     this.match = 0
@@ -62,7 +65,7 @@ export class Progress {
     this.#clearInFlight()
   }
 
-  /** The peer's log matches up to `index` and is on disk. */
+  /** Records that the peer's log matches up to `index` and is on disk. */
   confirm(index: number): void {
     this.match = Math.max(this.match, index)
     this.next = Math.max(this.next, this.match + 1)

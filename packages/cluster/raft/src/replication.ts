@@ -18,7 +18,7 @@ export function peerResponded(node: RaftNode, progress: Progress, reply: Reply):
   } else if (progress.state !== 'snapshot') handleRejection(node, progress, reply)
 }
 
-/** Goes back to where the logs may match, unless the rejection is older than the latest known state. */
+/** Backs up to where the logs may match, unless the rejection is stale. */
 function handleRejection(node: RaftNode, progress: Progress, reply: Reply): void {
   const stale =
     progress.state === 'replicate' ? reply.refusedIndex <= progress.match : reply.refusedIndex !== progress.next - 1
@@ -61,12 +61,13 @@ function replicateTo(node: RaftNode, leadership: Leadership, progress: Progress)
 
 function wantsEntries(node: RaftNode, progress: Progress): boolean {
   if (progress.state === 'snapshot' || progress.reading !== 0 || progress.next > node.log.lastIndex) return false
-  // A sole voter writes a change of the voters before it sends it. So if it lacks a change that a peer has, it has lost data.
+  // A sole voter must persist a voter change before sending it. Then, if it ever lacks a change that a peer has, that
+  // proves that it has lost data.
   if (node.membership.followsSoleVoter && node.membership.index > node.log.durableIndex) return false
   return progress.state === 'probe' ? !progress.probed : progress.inflight.length < node.config.maxInflightAppends
 }
 
-/** The store has read older entries. They are sent unless the peer's position changed in the meantime. */
+/** Sends the older entries that the store has read for a peer, unless the peer's position has changed meanwhile. */
 export function entriesRead(node: RaftNode, request: number, entries: readonly Entry[]): void {
   const { leadership } = node
   if (leadership === null) return

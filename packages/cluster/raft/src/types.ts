@@ -13,7 +13,7 @@ export type RaftMessage =
       readonly term: number
       readonly lastIndex: number
       readonly lastTerm: number
-      /** The leader asked for this election, so that voters which still hear from it may vote as well. */
+      /** True in a leadership transfer, which lets voters vote even though they still hear from the leader. */
       readonly transfer: boolean
     }
   | { readonly kind: 'voteReply'; readonly term: number; readonly granted: boolean }
@@ -22,7 +22,7 @@ export type RaftMessage =
       readonly term: number
       readonly prevIndex: number
       readonly prevTerm: number
-      /** Empty in a heartbeat. */
+      /** The entries to append. Empty in a heartbeat. */
       readonly entries: readonly Entry[]
       readonly commitIndex: number
       /** The leader's current round; the reply echoes it. See `confirmedRound`. */
@@ -42,9 +42,12 @@ export type RaftMessage =
       /** On rejection: the rejected `prevIndex`, so that the leader can ignore rejections that arrive late. */
       readonly refusedIndex: number
       readonly round: number
-      /** The sender lost durable state (`mayVote` is false): its responses count toward no commit and no quorum. */
+      /**
+       * True if the sender has lost durable state (`mayVote` is false). Its responses then count toward neither commits
+       * nor quorums.
+       */
       readonly forgetful: boolean
-      /** The sender's disk has stalled, so it would be no better as the leader. */
+      /** True if the sender's disk has stalled, which makes it a poor target for a leadership transfer. */
       readonly stalled: boolean
     }
   /** The entries that the follower needs were removed from the log: it must fetch this snapshot from the leader. */
@@ -68,11 +71,14 @@ export interface VoterAddress {
 export interface VoterSet {
   readonly voters: readonly VoterId[]
   /**
-   * The addresses of all intended voters. A node without a voter has lost its disk and is rejoining. Empty
-   * until a leader has recorded them. The machine only stores them.
+   * The addresses of all intended voters, which the machine only stores. A node listed here but not in `voters` has
+   * lost its disk and is rejoining. Empty until a leader has recorded the addresses.
    */
   readonly addresses: readonly VoterAddress[]
-  /** No operator has changed the voters, so the settings can still add some. A set without addresses is always static. */
+  /**
+   * True if no operator has changed the voters, so the configuration can still add voters. A set without addresses is
+   * always static.
+   */
   readonly isStatic?: boolean
 }
 
@@ -134,10 +140,11 @@ export interface RaftStart {
   /** The `voters` entries after the snapshot, in order. The last one is in effect, committed or not. */
   readonly voterEntries: readonly Entry[]
   /**
-   * False if this voter lost durable state, such as votes or acknowledged entries. Then it replicates the log, but it
-   * never votes, campaigns or counts toward a commit or quorum again. Even a log that it reads again from a leader
-   * cannot show what it acknowledged to a newer leader. To count again it must join under another identity.
-   * A new identity with an empty store has acknowledged nothing, so it may vote.
+   * False if this voter has lost durable state, such as votes or acknowledged entries. It then still replicates the
+   * log, but never again votes, campaigns or counts toward a commit or quorum. Recopying the log is not enough, because
+   * that cannot recover what it acknowledged to a newer leader.
+   *
+   * To count again, it must rejoin under a new identity, which has acknowledged nothing and so may vote.
    */
   readonly mayVote: boolean
 }
@@ -172,13 +179,13 @@ export type RaftInput =
       readonly voterSet: VoterSet
     }
   | { readonly kind: 'connectionBroken'; readonly peer: VoterId }
-  /** Null: to the voter with the longest matching log. */
+  /** Transfers leadership to `to`, or, if that is null, to the voter with the longest matching log. */
   | { readonly kind: 'transferLeadership'; readonly to: VoterId | null }
   /** Starts an election at once; with a pre-vote if there are other voters. */
   | { readonly kind: 'campaign' }
   /**
-   * Starts a round at the leader. When `confirmedRound` reaches the new `round`, this node was still the leader at the
-   * time of this input.
+   * Starts a heartbeat round to confirm leadership. Once `confirmedRound` reaches the new `round`, this node is known
+   * to have been the leader at the time of this input.
    */
   | { readonly kind: 'startRound' }
 
@@ -201,13 +208,13 @@ export type RaftRejection =
   | 'not-caught-up'
   /** Too few of the remaining voters have responded recently to commit anything. */
   | 'quorum-would-be-lost'
-  /** The voter set is already like that, or it would be empty. */
+  /** The change would have no effect, or would leave no voters. */
   | 'no-change'
 
 export interface RaftSend {
   readonly to: VoterId
   readonly message: RaftMessage
-  /** 0: send it now. Otherwise send it when the write with this token is on disk. */
+  /** The token of the write that must be on disk before the message is sent, or 0 to send it now. */
   readonly after: number
 }
 
@@ -222,7 +229,10 @@ export interface RaftOutput {
   readonly leader: VoterId | null
   /** The snapshot that this follower must fetch from the leader; null if none is needed. */
   readonly fetchSnapshot: { readonly from: VoterId; readonly index: number; readonly term: number } | null
-  /** The last term whose leader this node ignored, because that one lacks the committed entry at `index`. */
+  /**
+   * Set if this node has ignored a leader for lacking the committed entry at `index`. `term` is the last such leader's
+   * term.
+   */
   readonly conflict: LogPosition | null
   readonly voters: readonly VoterId[]
 }
@@ -234,9 +244,9 @@ export interface PeerProgress {
   readonly match: number
   readonly next: number
   readonly state: 'probe' | 'replicate' | 'snapshot'
-  /** It has responded within the last election timeout. */
+  /** Whether the peer has responded within the last election timeout. */
   readonly active: boolean
-  /** It has all entries that the leader had at the last heartbeat. */
+  /** Whether the peer has all entries that the leader had at the last heartbeat. */
   readonly caughtUp: boolean
 }
 
@@ -256,22 +266,22 @@ export interface RaftStatus {
   readonly voters: readonly VoterId[]
   readonly addresses: VoterSet['addresses']
   readonly isStatic: boolean
-  /** The index of the entry that set `voters`; without one the snapshot's index, or 0. */
+  /** The index of the log entry that set `voters`. If there is none, it is the snapshot's index, or 0. */
   readonly votersIndex: number
-  /** Empty if this node is not the leader. */
+  /** The replication state of each peer. Empty if this node is not the leader. */
   readonly peers: readonly PeerProgress[]
   readonly uncommittedBytes: number
   readonly round: number
-  /** A majority has acknowledged this round: nobody else had committed anything when the round began. */
+  /**
+   * The last heartbeat round that a majority has acknowledged. It proves that no newer leader had committed anything
+   * when the round began.
+   */
   readonly confirmedRound: number
   /** The target of the leadership transfer in progress. */
   readonly transferringTo: VoterId | null
 }
 
-/**
- * The current state through getters, without a copy, for checks after every event. It changes with the machine; for the
- * state at one moment use `status`.
- */
+/** A live view of the machine's state, cheap enough to check after every event. Use `status` for a snapshot. */
 export interface RaftView {
   readonly self: VoterId
   readonly role: RaftRole

@@ -4,7 +4,7 @@ import { EntryTail, type Entry } from '../src/index.ts'
 import { RaftLog } from '../src/log.ts'
 import { bytes } from '../src/model/voters-codec.ts'
 
-/** As in a node, the payload is a view of a larger buffer. */
+/** Creates an entry whose payload is a view of a larger buffer, as in a real node. */
 function entry(index: number, term: number): Entry {
   return { index, term, kind: 'data', payload: bytes(`an entry ${index}`).subarray(3) }
 }

@@ -271,7 +271,7 @@ describe('a leader', () => {
   })
 })
 
-/** Steps one message, and returns the output before its write is on disk. */
+/** Delivers one message, and returns the output before its write is on disk. */
 function receive(machine: RaftMachine, from: VoterId, message: RaftMessage): RaftOutput {
   machine.step({ kind: 'message', from, message })
   return machine.ready()

@@ -8,12 +8,20 @@ const FIRST_RETRY_US = 20_000
 const MAX_RETRY_US = 1_000_000
 /** A Follow without a response is resent after this time. */
 const RESPONSE_TIMEOUT_US = 2_000_000
-/** An idle follower resends its ack at this interval. A leader that does not know the session rejects it, and the follower begins a new one. */
+/**
+ * The interval at which an idle follower resends its ack. A leader that has lost the session rejects the ack, which
+ * makes the follower start a new session.
+ */
 const ACK_RESEND_US = 5_000_000
 
 /**
- * requested: a Follow was sent and has no response yet. accepted: the log is a prefix of the leader's, and batches arrive. truncating: the node
- * truncates the log. waiting: the next Follow is sent when `backoff` is over. stopped: this replica's disk cannot accept records.
+ * The phases of a follower:
+ *
+ * - `requested`: a Follow was sent and has no response yet.
+ * - `accepted`: the log is a prefix of the leader's, and batches are arriving.
+ * - `truncating`: the node is truncating the log.
+ * - `waiting`: the next Follow is sent when the backoff ends.
+ * - `stopped`: this replica's disk cannot accept records.
  */
 type Phase = 'requested' | 'accepted' | 'truncating' | 'waiting' | 'stopped'
 
@@ -34,7 +42,10 @@ export class Follower {
   private ackedEnd = -1
   private ackedLogStart = -1
   private ackedAtUs = 0
-  /** Where the log ended at the last gap. When the same gap comes again the follower waits before its next Follow. */
+  /**
+   * The log end offset when an append last failed to continue the log. If that recurs at the same offset, the follower
+   * backs off before its next Follow.
+   */
   private gapAt = -1
 
   constructor(replica: ReplicaContext, state: PartitionState) {
@@ -44,7 +55,8 @@ export class Follower {
     this.state = state
     const { log, out } = replica
     if (log.lastBegunEpoch() > log.lastEpoch()) {
-      // As a leader this replica began an epoch without writing a record. The new leader's next records may be of an earlier epoch.
+      // As a leader, this replica began an epoch but wrote no record in it. Remove that epoch, because the new leader's
+      // next records may belong to an earlier one.
       this.phase = 'truncating'
       out.truncateTo = log.endOffset
     } else this.follow()
@@ -52,7 +64,8 @@ export class Follower {
 
   metadata(state: PartitionState): void {
     this.state = state
-    // The leader may have rejected the last Follow because one of the two did not have this metadata yet.
+    // Retry now, because the last Follow may have been rejected only because the leader or this follower lacked this
+    // metadata.
     if (this.phase === 'waiting') this.follow()
   }
 
@@ -61,7 +74,7 @@ export class Follower {
     if (!this.replica.unwritable) this.sendFollow()
   }
 
-  /** Begins a session that ends with the leader's response, because this replica cannot append. */
+  /** Compares logs with the leader while this replica cannot append. The session ends with the leader's response. */
   probe(): void {
     if (this.replica.unwritable) this.sendFollow()
   }
@@ -91,8 +104,8 @@ export class Follower {
   }
 
   /**
-   * There are two streams between two brokers, and the other one may have closed. So the follower sends a Follow after the backoff, or as soon as a
-   * stream opens.
+   * Schedules a new Follow for after the backoff, or for when a stream opens. Waiting for a reopen is not enough: two
+   * brokers share two streams, and the closed stream may not be this follower's.
    */
   peerClosed(): void {
     if (this.phase !== 'stopped') this.retryLater()
@@ -142,8 +155,9 @@ export class Follower {
   }
 
   /**
-   * Whether compaction has removed records in favor of later ones that an election has discarded. The leader may still serve the removed
-   * ones, so the log must be copied again. A log with records of a later epoch was itself elected, and determines which keys exist.
+   * Whether this log may lack keys, because compaction removed records in favor of newer ones that an election then
+   * discarded. The leader may still have the older records, so the log must be copied again. A log with records of a
+   * later epoch is exempt, because it was itself elected and defines which keys exist.
    */
   private mayMissKeys(): boolean {
     const epoch = this.replica.log.incompleteEpoch()
@@ -152,8 +166,9 @@ export class Follower {
   }
 
   /**
-   * An empty log has no epoch that could diverge. But a leader that lacked records may have written different ones at the offsets that have expired
-   * here. A replica that may be elected, or proposed for the ISR, has been compared with that leader before.
+   * Whether this empty log starts above the log start of a leader that may have lost records. That leader may have
+   * written new records at offsets that have expired here, and an empty log has no epoch to reveal the divergence. A
+   * replica that is electable or may be proposed for the ISR is exempt, because it was compared with the leader before.
    */
   private beginsTooLate(leaderLogStart: number): boolean {
     const { uncleanlyElected, staleLeaderEpoch = 0 } = this.state
@@ -162,9 +177,11 @@ export class Follower {
   }
 
   /**
-   * A log that ends at the leader's log start cannot be compared. Its last batches may differ from the leader's, and their producer state
-   * would outlive them, such as a transaction that no marker ever ends. A replica that may be elected keeps its log. Its metadata may be
-   * stale, however, so a tiered one does that only if it knows that the batches are committed.
+   * Whether this log must be discarded because it ends exactly at the leader's log start, and so cannot be compared.
+   * Its last batches may have diverged and left bad producer state, such as a transaction that never gets a marker.
+   *
+   * An electable replica keeps its log. Because its metadata may be stale, a tiered replica does so only if it knows
+   * that the batches are committed.
    */
   private endsTooEarly(leaderLogStart: number): boolean {
     const { logStart, endOffset, highWatermark } = this.replica.log
@@ -192,8 +209,9 @@ export class Follower {
   }
 
   /**
-   * The records below this offset may have been acknowledged to producers. After a crash the high watermark can be too low. That does not matter with a
-   * complete leader, but against an outdated copy the whole log counts, unless a later complete leader has superseded its end.
+   * Returns the offset below which records may have been acknowledged to producers. This is normally the high
+   * watermark, although a crash can leave that too low. So if the leader may be an outdated copy, the whole log counts,
+   * unless a later complete leader has superseded its end.
    */
   private possiblyCommittedEnd(nextEpoch: number | null): number {
     const { log } = this.replica
@@ -204,17 +222,20 @@ export class Follower {
   }
 
   /**
-   * The leader lacks the acknowledged records [from, to). Returns true if they may be truncated, which only an unclean election allows.
-   * If not, one of the two copies is outdated or damaged. It is the leader's copy
-   * if this replica is in the ISR or ELR, or if the missing records are older than `lastNonIsrElectionEpoch`: then this log is kept, and the controller is asked
-   * for another leader. Otherwise this copy is quarantined. It is also quarantined if the leader has later records that the last such election kept.
+   * Handles a leader that lacks the acknowledged records [from, to). Returns true if they may be truncated, which only
+   * an unclean election allows.
+   *
+   * Otherwise one of the two logs is outdated or damaged. The leader is at fault if this replica is in the ISR or ELR,
+   * or if the missing records are older than `lastNonIsrElectionEpoch`. This log is then kept, and the controller is
+   * asked for another leader. In all other cases this replica is quarantined. It is also quarantined if the leader has
+   * later records that the last non-ISR election kept. For example:
    *
    * 1. A leads in epoch 1 and commits up to offset 100. B is restored from a backup that ends at 80.
-   * 2. A crashes, and B is elected from the ELR in epoch 2. An election from outside the ISR sets `lastNonIsrElectionEpoch`, here to 2.
-   * 3. A returns, and is told to truncate to 80. Its records are older than `lastNonIsrElectionEpoch`, so it keeps them and reports B.
-   * 4. The controller elects A in epoch 3, and marks epoch 2 as lost. If B has committed records in it, B's copy is quarantined.
-   * 5. C returns with records of epoch 0 where A has those of epoch 1. They are older than `lastNonIsrElectionEpoch` too, but step 4 has kept epoch 1, so C
-   *    is overruled and quarantined. Otherwise it would replace A, and the newer records would be lost.
+   * 2. A crashes, and B is elected from the ELR in epoch 2, which sets `lastNonIsrElectionEpoch` to 2.
+   * 3. A returns and is told to truncate to 80. Its records predate epoch 2, so it keeps them and reports B.
+   * 4. The controller elects A in epoch 3 and marks epoch 2 as lost. If B committed records in it, B is quarantined.
+   * 5. C returns with records of epoch 0 where A has records of epoch 1. They also predate the last non-ISR election,
+   *    but step 4 kept epoch 1, so C is quarantined. Otherwise it would replace A, and the newer records would be lost.
    */
   private resolveConflict(from: number, to: number, nextEpoch: number | null): boolean {
     const { log, out } = this.replica
@@ -257,8 +278,8 @@ export class Follower {
   }
 
   /**
-   * A replica that may be elected must not become empty, so it leaves ISR and ELR first. It has missed a purge only if it is an older copy
-   * that was not detected.
+   * Empties the log after it has missed a purge of tombstones. An electable replica must never become empty, so it is
+   * quarantined instead and leaves the ISR and ELR first. That happens only to an older copy that went undetected.
    */
   private restartLog(from: number): void {
     const { log, out } = this.replica
@@ -302,7 +323,8 @@ export class Follower {
       else this.follow()
       return
     }
-    // Reset only here: an accepted session does not prove that its appends fit the log.
+    // Reset the backoff only on a successful append, because an accepted session does not prove that its appends fit
+    // the log.
     this.backoff.succeeded()
     log.extend(header.endOffset)
     this.lastEpoch = header.lastEpoch
@@ -311,8 +333,8 @@ export class Follower {
   }
 
   /**
-   * Adopts the leader's log start and high watermark, as far as this log reaches. The
-   * watermark of a new leader may be lower at first: it never decreases here.
+   * Adopts the leader's log start and high watermark, capped at this log's end. The local high watermark never
+   * decreases, even if a new leader's is lower at first.
    */
   private applyLeaderOffsets(highWatermark: number, logStart: number): void {
     const { log } = this.replica

@@ -5,7 +5,7 @@ import type { FollowerProgress } from './types.ts'
 
 const EMPTY: readonly FollowerState[] = Object.freeze([])
 
-/** What the leader knows of the other replicas: one entry for each, also before its first message. */
+/** The leader's view of the other replicas. Each has an entry even before it sends its first message. */
 export class Followers {
   all: readonly FollowerState[] = EMPTY
   /** Accepted followers with an open stream. */
@@ -56,8 +56,9 @@ export class Followers {
   }
 
   /**
-   * A follower that is catching up would have to start over after each purge ahead of it, and might never finish. So purges wait for it, but not
-   * for one that is disconnected or has made no progress for `replica.lag.time.max.ms`.
+   * The offset from which compaction must keep tombstones for followers that are catching up. They would have to start
+   * over after each purge ahead of them, and might never finish. Followers that are disconnected or have made no
+   * progress for `replica.lag.time.max.ms` are ignored.
    */
   get purgeLimit(): number {
     const { clock, lagTimeMaxUs } = this.replica
@@ -67,7 +68,9 @@ export class Followers {
     return limit
   }
 
-  /** The log was purged below `end`. Followers that may not have reached that offset must send a new Follow. */
+  /**
+   * Handles a purge of tombstones below `end`. Followers that may not have reached that offset must send a new Follow.
+   */
   purged(end: number): void {
     for (const follower of this.all) {
       if (follower.reachedEnd >= end) continue

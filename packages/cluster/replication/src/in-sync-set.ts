@@ -9,11 +9,17 @@ interface PendingProposal {
   request: AlterPartition
   readonly isr: readonly number[]
   readonly joining: readonly number[]
-  /** `sent`: waits for the response. `inDoubt`: retried at the first tick after the backoff. */
+  /**
+   * A `sent` proposal is waiting for its response. An `inDoubt` proposal has an unknown outcome, and is retried at the
+   * first tick after the backoff.
+   */
   state: 'sent' | 'inDoubt'
 }
 
-/** What a reply did. `reverted`: the controller has certainly not applied the proposal. `resend`: send `request` again now. */
+/**
+ * The effect of a controller's reply. `reverted` means that the proposal was definitely not applied, and `resend` that
+ * `request` must be sent again now.
+ */
 export type ReplyEffect = 'none' | 'committed' | 'reverted' | 'resend'
 
 /**
@@ -66,7 +72,7 @@ export class InSyncSet {
     return request
   }
 
-  /** Applies the ISR of new metadata, which is never older than that of the call before. */
+  /** Applies the ISR from new metadata, which must not be older than the metadata of the previous call. */
   confirm(isr: readonly number[], partitionEpoch: number): void {
     this.confirmed = isr
     if (partitionEpoch >= this.partitionEpoch) this.commit(isr, partitionEpoch)
@@ -112,7 +118,7 @@ export class InSyncSet {
     nowUs: number,
   ): ReplyEffect {
     if (result.leaderEpoch !== leaderEpoch || result.partitionEpoch < this.partitionEpoch) {
-      // The reply is of another leader epoch or out of date: the next metadata decides.
+      // The reply is stale or belongs to another leader epoch, so the outcome is unknown until new metadata arrives.
       pending.state = 'inDoubt'
       this.backoff.failed(nowUs)
       return 'none'
@@ -125,7 +131,10 @@ export class InSyncSet {
     return 'committed'
   }
 
-  /** The proposal whose outcome is unknown, with a new request id. Its partition epoch is the same, so the controller applies it at most once. */
+  /**
+   * Returns a retry of the proposal whose outcome is unknown, with a new request id. The partition epoch is unchanged,
+   * so the controller applies it at most once.
+   */
   retryUnconfirmed(nowUs: number): AlterPartition | null {
     if (this.pending === null || this.pending.state !== 'inDoubt' || nowUs < this.backoff.retryAtUs) return null
     return this.resend(this.pending)

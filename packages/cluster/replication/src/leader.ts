@@ -87,13 +87,14 @@ export class Leader {
     }
     const follower = this.followers.get(input.from) as FollowerState
     const { log, out } = this.replica
-    // Whatever the response is, the follower has ended its earlier session. It acknowledges again what it holds.
+    // A new Follow ends the follower's previous session, whatever the response. The follower will acknowledge its log
+    // again.
     follower.end()
     follower.durableEnd = -1
     const { from: to, session, endOffset, lastEpoch } = input
     const diverging = findDivergence(log, input.endOffset, input.lastEpoch)
-    // The follower would keep records forever if their tombstones or transaction markers were purged. The same goes for an open
-    // transaction, even if all its records lie before the start of this log.
+    // A follower that missed purged tombstones or transaction markers would keep the affected records forever. It would
+    // also keep a transaction open, even if all of that transaction's records lie before this log's start.
     const hasHistory = endOffset > Math.min(log.logStart, input.logStart)
     const missedPurge =
       hasHistory && !follower.isFreshCopy && (endOffset < log.purgedEnd || this.mayHaveLostKeys(follower, lastEpoch))
@@ -106,7 +107,10 @@ export class Leader {
     this.reevaluate()
   }
 
-  /** Whether this leader was elected with an incomplete compacted log, and the follower is from before: it may have keys that are lost here. */
+  /**
+   * Whether the follower may have keys that this leader has lost, because the leader was elected with an incomplete
+   * compacted log and the follower's log predates that.
+   */
   private mayHaveLostKeys({ brokerId, inMaximalIsr }: FollowerState, lastEpoch: number): boolean {
     const epoch = this.replica.log.incompleteEpoch()
     return epoch !== null && lastEpoch <= epoch && !inMaximalIsr && !this.state.elr.includes(brokerId)
@@ -176,7 +180,8 @@ export class Leader {
   peerClosed(peer: number): void {
     const follower = this.followers.get(peer)
     if (follower === undefined || !follower.connected) return
-    // There are two streams between two brokers. If the other one closed, the follower is still connected: the rejection makes it follow again.
+    // Two brokers share two streams, so the follower may still be connected on the other. Ending its session makes it
+    // send a new Follow.
     this.followers.endSession(follower)
     this.reevaluate()
   }
@@ -241,7 +246,10 @@ export class Leader {
       if (follower.session === session) follower.sentOffsets(log.highWatermark, log.logStart)
   }
 
-  /** After every change but an ack of an ISR member: updates who is about to join, the high watermark, and the ISR. */
+  /**
+   * Updates the joining followers, the high watermark and the ISR. Called after every change except an ack from an ISR
+   * member.
+   */
   reevaluate(): void {
     const { clock, lagTimeMaxUs } = this.replica
     for (const follower of this.followers.all)
@@ -281,7 +289,10 @@ export class Leader {
     return follower.joinBackoff.retryAtUs <= this.replica.clock.nowUs
   }
 
-  /** A follower that the controller rejected before is proposed separately, so that it cannot keep another one out of the ISR. */
+  /**
+   * Proposes caught-up followers for the ISR. A previously rejected follower is proposed on its own, so that it cannot
+   * keep other followers out.
+   */
   private maybeExpandIsr(): void {
     if (!this.mayPropose()) return
     const minEnd = Math.max(this.replica.log.highWatermark, this.epochStart)
@@ -328,7 +339,10 @@ export class Leader {
     this.followers.updateMembership(this.isr)
   }
 
-  /** The broker epoch of the session, not of the metadata: a restarted broker must not join the ISR on acks from before its restart (KIP-903). */
+  /**
+   * Returns the broker epoch from the follower's session, not from the metadata, so that a restarted broker cannot join
+   * the ISR on acks from before its restart (KIP-903).
+   */
   private brokerEpochOf(id: number): number {
     if (id === this.replica.brokerId) return this.replica.brokerEpoch
     const session = this.followers.get(id)?.brokerEpoch ?? -1

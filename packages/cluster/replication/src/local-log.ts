@@ -17,7 +17,8 @@ export class LocalLog {
     this.durableEnd = checkSafeInteger(state.durableEnd)
     this.generation = state.generation
     assert(this.logStart <= this.endOffset, `log start ${this.logStart} is above the end ${this.endOffset}`)
-    // The checkpoint may be older than a DeleteRecords, or newer than what a crash left of the log.
+    // Clamp the checkpointed high watermark to the log. It may predate a DeleteRecords, or exceed what survived a
+    // crash.
     this.highWatermark = Math.max(this.logStart, Math.min(checkSafeInteger(state.highWatermark), this.endOffset))
     this.history = history
     this.flushMode = flushMode
@@ -38,8 +39,8 @@ export class LocalLog {
   }
 
   /**
-   * Null if the log has all records in whose favor compaction has removed others. Otherwise it was truncated or only partly copied, and may
-   * lack keys: the result is the leader epoch whose log has these records.
+   * Detects a compacted log that may lack keys, because the records that superseded compacted ones were truncated or
+   * never copied. Returns the leader epoch whose log has those records, or null if none are missing.
    */
   incompleteEpoch(): number | null {
     const { epoch = 0, endOffset = 0 } = this.history.compactionMark ?? {}
@@ -107,8 +108,8 @@ export class LocalLog {
   }
 
   /**
-   * When the log was restarted above its old end, the durable end stays until a sync covers the restart: until then a power failure may bring the
-   * old log back.
+   * Applies a completed truncation. If the log was restarted above its old end, the durable end stays unchanged until
+   * the next sync, because a power failure could still bring back the old log.
    */
   truncated(endOffset: number, generation: number, restarted: boolean): void {
     this.endOffset = checkSafeInteger(endOffset)
@@ -119,7 +120,7 @@ export class LocalLog {
     this.highWatermark = Math.max(this.logStart, Math.min(this.highWatermark, endOffset))
   }
 
-  /** Only for an unclean election, which can lose committed records. */
+  /** Lowers the high watermark. Only an unclean election, which can lose committed records, may cause this. */
   lowerHighWatermark(offset: number): void {
     this.highWatermark = Math.max(this.logStart, Math.min(this.highWatermark, offset))
   }

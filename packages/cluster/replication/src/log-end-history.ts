@@ -6,8 +6,8 @@ interface LogEnd {
 const ENTRIES_PER_WINDOW = 64
 
 /**
- * The history of the leader's log end offset. A follower whose ack covers an entry had caught up at the time of that entry. An idle log needs one
- * entry, a busy one slightly more than {@link ENTRIES_PER_WINDOW}.
+ * The history of the leader's log end offset, used to tell when a follower was last caught up. An idle log needs one
+ * entry, and a busy log slightly more than {@link ENTRIES_PER_WINDOW}.
  */
 export class LogEndHistory {
   private readonly entries: LogEnd[] = []
@@ -25,11 +25,11 @@ export class LogEndHistory {
     }
     if (last !== undefined && nowUs - last.atUs < this.windowUs / ENTRIES_PER_WINDOW) return
     this.entries.push({ atUs: nowUs, endOffset })
-    // A follower that covers only older entries is out of sync anyway.
+    // Drop entries older than two windows, because a follower that far behind is out of sync anyway.
     while (this.entries.length > 1 && (this.entries[0] as LogEnd).atUs < nowUs - 2 * this.windowUs) this.entries.shift()
   }
 
-  /** The latest known time at which the log did not end above `durableEnd`; -Infinity if there is none. */
+  /** Returns the latest known time at which the log end was at or below `durableEnd`, or -Infinity. */
   caughtUpUs(durableEnd: number): number {
     for (let at = this.entries.length - 1; at >= 0; at--) {
       const entry = this.entries[at] as LogEnd

@@ -1,7 +1,8 @@
 import type { LocalLog } from './local-log.ts'
 
 /**
- * Where the follower's log diverges: the leader's largest epoch at or below the follower's, and where it ends. `epoch` -1: only the offset counts.
+ * Where a follower's log diverges: the leader's largest epoch at or below the follower's, and that epoch's end offset.
+ * If `epoch` is -1, only the offset applies.
  */
 export interface Divergence {
   readonly epoch: number
@@ -9,12 +10,14 @@ export interface Divergence {
 }
 
 /**
- * For the leader: null if a follower's log that ends with (endOffset, lastEpoch) is a prefix of the leader's log. Two logs with a record of the same
- * epoch at the same offset are equal below it, because each epoch has one leader (KIP-101). Otherwise the response names the leader's
- * largest epoch at or below the follower's and where it ends, so each round goes back at least one epoch (KIP-279).
+ * Compares a follower's log end with the leader's log, and returns null if the follower's log is a prefix. Each epoch
+ * has one leader, so two logs that have the same epoch at an offset are identical below it (KIP-101).
+ *
+ * Otherwise it returns the leader's largest epoch at or below the follower's, with its end offset, so that each round
+ * goes back at least one epoch (KIP-279).
  */
 export function findDivergence(log: LocalLog, endOffset: number, lastEpoch: number): Divergence | null {
-  // The records that the follower needs next are deleted here: it restarts at the log start.
+  // The leader has deleted the records that the follower needs next, so the follower must restart at the log start.
   if (endOffset < log.logStart) return { epoch: -1, endOffset: log.logStart }
   // The follower has no record at or above the log start, so none can differ.
   if (endOffset === log.logStart) return null
@@ -26,11 +29,11 @@ export function findDivergence(log: LocalLog, endOffset: number, lastEpoch: numb
   return null
 }
 
-/** For the follower: the offset to truncate to before it asks again. It may lie outside the follower's log. */
+/** Returns the offset to which a follower truncates before its next Follow. It may lie outside the follower's log. */
 export function truncationTarget(log: LocalLog, leaderEpochEnd: Divergence): number {
   if (leaderEpochEnd.epoch === -1) return leaderEpochEnd.endOffset
   const own = log.history.epochEnd(leaderEpochEnd.epoch)
-  // All records are of later epochs than the leader's: the leader has none of them.
+  // All local records belong to later epochs than the one that the leader reported, so the leader has none of them.
   if (own === null) return Math.min(log.logStart, leaderEpochEnd.endOffset)
   return Math.min(Math.max(own.endOffset, log.logStart), leaderEpochEnd.endOffset)
 }

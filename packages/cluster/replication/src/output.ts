@@ -1,6 +1,9 @@
 import type { AlterPartition, MissingRecords, PartitionMessage, PartitionOutput } from './types.ts'
 
-/** Not frozen: V8 does not optimize loops over frozen arrays, and one follows every step. */
+/**
+ * A shared empty list. It is not frozen, because every step's messages are iterated and V8 does not optimize loops over
+ * frozen arrays.
+ */
 const NO_MESSAGES: readonly PartitionMessage[] = []
 
 /** The output object of a state machine, reused by every step so that a step without output allocates nothing. */

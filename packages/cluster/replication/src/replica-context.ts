@@ -18,6 +18,6 @@ export interface ReplicaContext {
   readonly nextRequestId: () => number
   /** The brokers of the latest metadata. */
   brokers: ReadonlyMap<number, BrokerState>
-  /** This replica's disk cannot accept records. */
+  /** Whether this replica's disk is unable to accept records. */
   unwritable: boolean
 }

@@ -1,21 +1,26 @@
 import type { ReplicaContext } from './replica-context.ts'
 import type { FollowerState } from './session.ts'
 
-/** A follower that reaches its leader connects again within this time. */
+/** The time within which a follower reconnects if it can reach its leader. */
 const RECONNECT_US = 2_000_000
-/** A late tick counts for no more than this, because what arrived during a pause of this process has not been read yet. */
+/**
+ * The most time that one tick can count for. After a process pause, the messages that arrived meanwhile are still
+ * unread.
+ */
 const MAX_TICK_US = RECONNECT_US / 4
 
 /**
- * Decides when a leader offers its leadership to the followers that it cannot reach. The controller does not see network partitions between brokers, so without this the
- * partition would reject acks=all while enough healthy replicas reach each other.
+ * Decides when a leader offers to resign in favor of followers that it cannot reach. The controller cannot see network
+ * partitions between brokers. Without this offer, the partition would reject acks=all writes although enough healthy
+ * replicas can reach each other.
  *
- * A leader offers once each time that it has itself shrunk the ISR below the minimum. Its successor starts alone in the ISR, so leadership cannot move in a
- * cycle. Records with acks=0 or acks=1 that only this leader has would be lost, so the offer lapses if they arrive while it has to wait for live followers.
+ * A leader makes one offer each time it shrinks the ISR below the minimum. Its successor starts alone in the ISR, so
+ * leadership cannot cycle. The offer is dropped if acks=0 or acks=1 records arrive while it waits for live followers,
+ * because those records would be lost.
  */
 export class Resignation {
   private readonly replica: ReplicaContext
-  /** Where the log ended when this leader made the ISR too small; null if there is nothing to offer. */
+  /** The log end offset when this leader shrank the ISR below the minimum, or null if no offer is pending. */
   private shrunkAt: number | null = null
   private waitedUs = 0
   private lastUs = 0
@@ -24,7 +29,7 @@ export class Resignation {
     this.replica = replica
   }
 
-  /** This leader proposes an ISR below min.insync.replicas. */
+  /** Prepares an offer. Called when this leader proposes an ISR below min.insync.replicas. */
   prepare(): void {
     this.shrunkAt = this.replica.log.endOffset
     this.waitedUs = 0

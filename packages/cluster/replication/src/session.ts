@@ -21,22 +21,27 @@ export class FollowerState implements FollowerProgress {
   acceptedEnd = 0
   durableEnd = -1
   logStart = 0
-  /** Member of the committed ISR. */
+  /** Whether the follower is in the committed ISR. */
   inSync = false
-  /** Member of the maximal ISR: the high watermark waits for its acks. */
+  /** Whether the follower is in the maximal ISR, so that the high watermark waits for its acks. */
   inMaximalIsr = false
-  /** The stream of the session is open. */
+  /** Whether the session's stream is open. */
   connected = false
-  /** The follower asked to leave: it is removed from the ISR at once, and can join again only after a new Follow. */
+  /**
+   * True if the follower asked to leave. It is removed from the ISR at once, and can rejoin only after a new Follow.
+   */
   leaving = false
-  /** About to join the ISR, so the high watermark waits for it: on a busy log its acks would otherwise never reach the high watermark. */
+  /**
+   * True if the follower is about to join the ISR. The high watermark then waits for it, because on a busy log its acks
+   * would otherwise never catch up.
+   */
   joining = false
   /**
-   * The follower has copied its whole log from this leader, and nothing was purged ahead of it meanwhile. So it has no record whose tombstone
-   * or transaction marker is gone, even while its log ends in the purged part.
+   * True if the follower copied its whole log from this leader, with no purge ahead of it meanwhile. It then cannot
+   * have missed a tombstone or transaction marker, even if its log ends in the purged range.
    */
   isFreshCopy = false
-  /** When its log last grew. */
+  /** When the follower's log last grew. */
   progressedUs = -Infinity
   caughtUpUs: number
   sentHighWatermark = -1
@@ -58,7 +63,7 @@ export class FollowerState implements FollowerProgress {
     this.brokerEpoch = brokerEpoch
     this.acceptedEnd = endOffset
     this.logStart = logStart
-    // Unknown until the first ack: the follower's log may end above what it has on disk.
+    // The durable end is unknown until the first ack, because the follower's log may not be fully on disk.
     this.durableEnd = -1
     this.connected = true
     this.leaving = false
@@ -70,7 +75,7 @@ export class FollowerState implements FollowerProgress {
     this.joining = false
   }
 
-  /** The broker restarted: acks from before that no longer count. */
+  /** Discards the follower's session and acks after its broker has restarted. */
   forget(): void {
     this.end()
     this.session = 0

@@ -1,8 +1,8 @@
 import { exponentialBackoff } from '@millrace/base'
 
 /**
- * Time measured by ticks. After a pause of the process (a stopped container, a suspended host) one tick is late. It counts as one tick,
- * and no follower is removed from the ISR at it, because the acks that arrived during the pause have not been read yet.
+ * A clock driven by ticks. A process pause, such as a stopped container or suspended host, counts as a single tick. No
+ * follower is removed from the ISR on that tick, because the acks that arrived during the pause are still unread.
  */
 export class TickClock {
   nowUs = 0

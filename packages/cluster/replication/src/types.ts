@@ -5,29 +5,33 @@ export interface PartitionState {
   readonly replicas: readonly number[]
   readonly isr: readonly number[]
   readonly elr: readonly number[]
-  /** -1: the partition has no leader. */
+  /** The leader's broker id, or -1 if the partition has no leader. */
   readonly leader: number
   readonly leaderEpoch: number
   readonly partitionEpoch: number
   /**
-   * A leader was elected from outside ISR and ELR: followers may truncate below their high watermark and adopt the leader's. Remains true
-   * through later elections until every replica has been in the ISR again.
+   * True if a leader was elected from outside the ISR and ELR. Followers may then truncate below their high watermark
+   * and adopt the leader's. It stays true through later elections, until every replica has rejoined the ISR.
    */
   readonly uncleanlyElected: boolean
   /**
-   * The last leader epoch whose leader was elected from outside the ISR. Every later leader was in sync with the one before it, so each of them has
-   * what was acknowledged since that epoch. All of them may lack older records, if the log of that first leader was an outdated copy.
+   * The epoch of the last leader that was elected from outside the ISR. Every later leader was in sync with its
+   * predecessor, and so has all records acknowledged since that epoch. They may all lack older records if that first
+   * leader's log was outdated.
    */
   readonly lastNonIsrElectionEpoch: number
-  /** Records of these leader epochs may be lost: an unclean election accepted that. */
+  /** The leader epochs whose records may be lost, because an unclean election accepted their loss. */
   readonly lostEpochs: EpochRange
-  /** The exceptions within `lostEpochs`. */
+  /** The epochs within `lostEpochs` whose records were kept. */
   readonly keptEpochs?: readonly EpochRange[]
-  /** From this leader epoch on the leaders descend from an older copy, and other replicas may have more; 0 if they don't. */
+  /**
+   * The leader epoch from which the leaders' logs derive from an older copy, so that other replicas may have more
+   * records. It is 0 if there is no such copy.
+   */
   readonly staleLeaderEpoch?: number
   /** The end of the remote tier, and the leader epoch of its last record. Every leader's log agrees with it. */
   readonly uploaded?: { readonly endOffset: number; readonly lastEpoch: number } | null
-  /** Already capped to the number of replicas. */
+  /** `min.insync.replicas`, already capped at the number of replicas. */
   readonly minInsyncReplicas: number
 }
 
@@ -42,9 +46,9 @@ export interface MissingRecords {
   readonly leaderEpoch: number
   readonly from: number
   readonly to: number
-  /** The leader epoch of the newest of them. */
+  /** The leader epoch of the newest missing record. */
   readonly writtenEpoch: number
-  /** The first epoch after it in the leader's log, if the leader reported it. */
+  /** The first epoch after `writtenEpoch` in the leader's log, if the leader reported it. */
   readonly nextEpoch?: number
 }
 
@@ -71,18 +75,27 @@ export interface LogState {
   readonly generation: number
 }
 
-/** What an ack of a replica means: `fsync`, the records are on disk; `pagecache`, they are in its log, as in Kafka's default. */
+/**
+ * What a replica's ack guarantees. With `fsync`, the records are on disk. With `pagecache`, they are only in its log,
+ * as in Kafka by default.
+ */
 export type FlushMode = 'fsync' | 'pagecache'
 
 /** The settings of one state machine. */
 export interface PartitionConfig {
-  /** The mode of this broker. The acks of a follower depend on the follower's mode. */
+  /** This broker's flush mode. Each follower acknowledges according to its own mode. */
   readonly flushMode: FlushMode
-  /** `replica.lag.time.max.ms`, in microseconds. Ticks that are more than half of it apart count as a pause of this process: see `TickClock`. */
+  /**
+   * `replica.lag.time.max.ms`, in microseconds. A gap of more than half this time between ticks counts as a process
+   * pause: see `TickClock`.
+   */
   readonly lagTimeMaxUs: number
   /** Generates the session numbers: 53 random bits, so that sessions of all partitions of a node differ. */
   readonly random: Random
-  /** While this is true, a leader does not advance its high watermark. The input `released` must follow. */
+  /**
+   * While this returns true, a leader does not advance its high watermark. The node must send the `released` input
+   * afterwards.
+   */
   readonly isHighWatermarkFrozen?: () => boolean
 }
 
@@ -91,7 +104,7 @@ export interface AlterPartition {
   readonly leaderEpoch: number
   readonly partitionEpoch: number
   readonly isr: readonly { readonly brokerId: number; readonly brokerEpoch: number }[]
-  /** The leader offers the partition to these followers, which it does not reach. `isr` is the current ISR. */
+  /** Followers that the leader cannot reach and offers to resign to. If this is set, `isr` is the current ISR. */
   readonly resignsTo?: readonly number[]
 }
 
@@ -102,7 +115,7 @@ export type AlterResult =
       readonly partitionEpoch: number
       readonly leaderEpoch: number
     }
-  /** A Kafka error code: 74, 95, 107, 42, 41, 3 … */
+  /** The controller rejected the proposal with a Kafka error code, such as 74, 95, 107, 42, 41 or 3. */
   | { readonly kind: 'rejected'; readonly error: number }
   /** No response: the controller changed or the stream broke. */
   | { readonly kind: 'lost' }
@@ -118,7 +131,7 @@ type FromFollower =
       readonly endOffset: number
       readonly lastEpoch: number
       readonly logStart: number
-      /** The follower wants only the response, and no records. */
+      /** True if the follower wants only to compare logs, and not to receive records. */
       readonly isProbe?: boolean
     }
   | { readonly kind: 'unfollow'; readonly session: number }
@@ -126,9 +139,12 @@ type FromFollower =
   | { readonly kind: 'ack'; readonly session: number; readonly durableEnd: number; readonly logStart: number }
 
 /**
- * retry: the leader's metadata is behind. fenced: the follower's leader or broker epoch is old. notLeader: the follower must
- * look into newer metadata. outOfRange: the follower's log cannot be continued, because it has records of a later epoch than
- * the leader's or has missed a purge.
+ * Why a leader refuses a follower:
+ *
+ * - `retry`: the leader's metadata is behind.
+ * - `fenced`: the follower's leader epoch or broker epoch is stale.
+ * - `notLeader`: the follower must wait for newer metadata.
+ * - `outOfRange`: the follower has records of a later epoch than the leader's, or has missed a purge.
  */
 export type RefusalCode = 'retry' | 'fenced' | 'notLeader' | 'outOfRange'
 
@@ -155,7 +171,7 @@ export type FromLeader =
       readonly leaderEpoch: number
       readonly highWatermark: number
       readonly logStart: number
-      /** How far the leader's log is purged, if the follower's log ends below that. */
+      /** The offset below which the leader has purged tombstones. Sent only if the follower's log ends below it. */
       readonly purgedEnd?: number | null
     }
   | {
@@ -170,7 +186,10 @@ export type FromLeader =
       readonly kind: 'refused'
       readonly session: number
       readonly code: RefusalCode
-      /** The follower has missed a purge, and must replicate the log again from this offset. Earlier releases ignore it and quarantine their log. */
+      /**
+       * The offset from which a follower that missed a purge must copy the log again. Earlier releases ignore it and
+       * quarantine their log.
+       */
       readonly restartAt?: number | null
     }
   | { readonly kind: 'progress'; readonly session: number; readonly highWatermark: number; readonly logStart: number }
@@ -195,7 +214,10 @@ export type PartitionInput =
   | { readonly kind: 'durable'; readonly endOffset: number; readonly generation: number }
   | { readonly kind: 'truncated'; readonly endOffset: number; readonly generation: number }
   | { readonly kind: 'logStart'; readonly offset: number }
-  /** Compaction has removed tombstones or transaction markers below this offset. It must come before the node sends from the new log. */
+  /**
+   * Compaction has removed tombstones or transaction markers below `endOffset`. The node must report this before it
+   * sends any records from the compacted log.
+   */
   | { readonly kind: 'purged'; readonly endOffset: number }
   | {
       readonly kind: 'follow'
@@ -222,7 +244,10 @@ export type PartitionInput =
   /** The peer has not responded for a session timeout. A leader removes it from the ISR at once; it can join again after a new Follow. */
   | { readonly kind: 'peerLost'; readonly peer: number }
   | { readonly kind: 'alterReply'; readonly requestId: number; readonly result: AlterResult }
-  /** This replica's disk cannot accept records, or can again. Meanwhile a follower stays out of the ISR; a leader is replaced by the controller. */
+  /**
+   * This replica's disk has become unwritable, or writable again. While it is unwritable, a follower stays out of the
+   * ISR, and the controller replaces a leader.
+   */
   | { readonly kind: 'writabilityChanged'; readonly unwritable: boolean }
   /** A follower whose disk is full compares its log with the leader's and adopts its log start, which may free space. */
   | { readonly kind: 'probe' }
@@ -241,7 +266,10 @@ export interface PartitionOutput {
   readonly restartAt: number | null
   /** Leader: add (leaderEpoch, endOffset) to the epoch history before anything is appended. */
   readonly beginEpoch: number | null
-  /** Follower: the log is purged below this offset, as the leader's is. That must be on disk before the next append. */
+  /**
+   * Follower: mark the log as purged below this offset, like the leader's. The mark must be on disk before the next
+   * append.
+   */
   readonly adoptPurge: number | null
   readonly highWatermark: number
   readonly logStart: number
@@ -261,11 +289,17 @@ export interface PartitionOutput {
 export interface EpochHistory {
   /** Below this offset the log may lack tombstones and transaction markers, because compaction has removed them. */
   readonly purgedEnd?: number
-  /** Compaction has removed records in favor of later ones below this offset, in the log of this epoch's leader. */
+  /**
+   * Compaction has removed records that were superseded by later records below `endOffset`, in the log of the leader of
+   * `epoch`.
+   */
   readonly compactionMark?: { readonly epoch: number; readonly endOffset: number }
-  /** It lags behind that of the state machine until the node has applied the step's output. */
+  /**
+   * The log's actual start offset. It lags behind the state machine's value until the node has applied the step's
+   * output.
+   */
   readonly logStart?: number
-  /** The log start that a crash would bring back, while the current one is not on disk. */
+  /** The previous log start, which a crash would bring back. Set only while the current start is not on disk. */
   readonly formerStart?: number | null
   /** The largest epoch of the log at or below `epoch`, and where it ends; null if there is none. */
   epochEnd(epoch: number): { readonly epoch: number; readonly endOffset: number } | null
@@ -278,9 +312,9 @@ export interface PartitionView {
   readonly leaderEpoch: number
   readonly highWatermark: number
   /**
-   * The value for the checkpoint: the high watermark, but not above what is on disk. A follower's watermark may be ahead of its disk, and a
-   * power failure may bring back truncated records, which a checkpoint of `highWatermark` would declare committed. This value falls below an
-   * earlier checkpoint only after an unclean election, and must then be on disk before the next append.
+   * The high watermark to checkpoint, capped at what is on disk. A follower's high watermark can be ahead of its disk,
+   * and checkpointing it could declare truncated records committed if a power failure brings them back. This value
+   * drops below an earlier checkpoint only after an unclean election, and must then be on disk before the next append.
    */
   readonly durableHighWatermark: number
   readonly logStart: number
@@ -290,15 +324,18 @@ export interface PartitionView {
   readonly enoughReplicas: boolean
   /** Leader: the offset at which its epoch begins; -1 in other roles. */
   readonly epochStart: number
-  /** Tombstones and transaction markers from this offset on should stay, because a follower is about to copy them; else Infinity. */
+  /**
+   * The offset from which tombstones and transaction markers should be kept for a follower that is catching up, or
+   * Infinity.
+   */
   readonly purgeLimit: number
   /** Leader: the ISR according to the latest metadata or reply of the controller; empty in other roles. */
   readonly isr: readonly number[]
   /** Leader: whether the outcome of an ISR change is unknown. */
   readonly isrPending: boolean
   /**
-   * Leader: the accepted followers, to which the node sends records. A new array whenever one is added or removed. The
-   * fields of its members change with the steps, also `session`, when a follower begins a new one.
+   * Leader: the accepted followers, to which the node sends records. The array is replaced when a follower is added or
+   * removed, but its elements, including `session`, are updated in place.
    */
   readonly followers: readonly FollowerProgress[]
 }
@@ -316,7 +353,8 @@ export interface FollowerProgress {
 }
 
 /**
- * The offset up to which a follower acknowledged records, as its leader counts it; -1 for none. `brokerEpoch` -1: the follower has no session yet.
+ * The offset that a follower has acknowledged to its leader, or -1. `brokerEpoch` is -1 if the follower has no session
+ * yet.
  */
 export interface FollowerAck {
   readonly brokerId: number
@@ -342,16 +380,22 @@ export interface PartitionInspection {
   readonly acknowledged: number
   /** Leader: min.insync.replicas, capped to the number of replicas; 0 in other roles. */
   readonly minInsyncReplicas: number
-  /** The log cannot be trusted, and the state machine does nothing more. */
+  /** True if the log cannot be trusted. The state machine then does nothing more. */
   readonly quarantined: boolean
 }
 
 export interface PartitionMachine extends PartitionView {
-  /** Throws `BrokenInvariant` when the node violates the contract of `PartitionInput`, never for a message of a peer or the controller. */
+  /**
+   * Applies one input. Throws `BrokenInvariant` if the node violates the contract of `PartitionInput`, but never
+   * because of a message from a peer or the controller.
+   */
   step(input: PartitionInput): PartitionOutput
   /** Follower: whether the batches of this Append continue the log and may be written. Changes nothing. */
   mayWrite(from: number, append: Pick<AppendHeader, 'session' | 'baseOffset' | 'lastEpoch'>): boolean
-  /** Leader: an Append of this session carried the current high watermark and log start, so the next tick sends no Progress for them. */
+  /**
+   * Leader: records that an Append in this session carried the current high watermark and log start, so that the next
+   * tick need not send a Progress message.
+   */
   offsetsSent(session: number): void
   readonly inspection: PartitionInspection
 }

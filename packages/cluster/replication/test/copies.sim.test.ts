@@ -45,7 +45,7 @@ function liveKeys(log: ModelLog): readonly string[] {
   return values.filter((value) => value.startsWith('+') && !values.includes(`-${value.slice(1)}`))
 }
 
-/** Broker 1 leads, and broker 2 follows it. */
+/** Two replicas, of which broker 1 leads and broker 2 follows. */
 class Pair {
   readonly leader: ModelNode
   follower: ModelNode
@@ -63,7 +63,7 @@ class Pair {
     this.sendMetadata()
   }
 
-  /** Delivers messages, and lets the leader send at most so many records. */
+  /** Delivers pending messages, and lets the leader send at most `records` records. */
   exchange(records: number): void {
     this.deliver()
     this.leader.stream(records)
@@ -218,7 +218,10 @@ function logOf(epochs: readonly number[]): ModelLog {
   return log
 }
 
-/** The leader epochs of the records of a copy of one history. It may end with records that the next leader has overruled. */
+/**
+ * Returns the record epochs of a random older copy of `history`. The copy may end with a record that the next leader
+ * overwrote.
+ */
 function copyOf(history: readonly number[], draw: Draw): readonly number[] {
   const copy = history.slice(0, draw.between(1, history.length))
   const last = copy.at(-1) as number

@@ -95,7 +95,10 @@ describe('divergence', () => {
   })
 })
 
-/** Logs as they can be in a real cluster: each epoch has one leader, and its followers have a prefix of its log. */
+/**
+ * Generates logs that could occur in a real cluster: each epoch has one leader, and its followers have a prefix of its
+ * log.
+ */
 function randomLogs(draw: Draw): readonly ModelLog[] {
   const logs = [0, 1, 2, 3].map(() => new ModelLog())
   for (let epoch = 1; epoch <= draw.between(1, 12); epoch++) {

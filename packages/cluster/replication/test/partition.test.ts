@@ -80,7 +80,7 @@ function only(messages: readonly PartitionMessage[]): PartitionMessage {
   return messages[0] as PartitionMessage
 }
 
-/** A follower of broker 1, accepted; the session it chose. */
+/** Creates a follower that broker 1 has accepted, and returns it with its session number. */
 function accepted(log = new ModelLog(), flushMode: FlushMode = 'fsync'): Made & { readonly session: number } {
   const made = make(2, log, flushMode)
   const { session } = only(made.machine.step(metadata()).send)
@@ -478,7 +478,9 @@ function leaderWith(log: ModelLog, state: Partial<PartitionState> = {}): Partiti
   return machine
 }
 
-/** What broker 2, outside the ISR unless `state` differs, does with the response to its first Follow. */
+/**
+ * Returns how broker 2 reacts to the response to its first Follow. It is outside the ISR unless `state` says otherwise.
+ */
 function respond(
   log: ModelLog,
   state: Partial<PartitionState>,
@@ -647,7 +649,7 @@ describe('a leader that has lost both followers', () => {
     return machine
   }
 
-  /** Its offers to resign within ten ticks. The controller rejects them. */
+  /** Collects the leader's offers to resign over ten ticks, and rejects each of them. */
   function offers(machine: PartitionMachine, tickUs = 250_000): unknown[] {
     const made = []
     for (let tick = 1; tick <= 10; tick++) {
@@ -695,7 +697,7 @@ describe('a change of the ISR', () => {
     result: { kind: 'rejected', error },
   })
 
-  /** The leader has proposed to add broker 2. */
+  /** Creates a leader that has proposed adding broker 2 to the ISR. */
   function expanding(): PartitionMachine {
     const machine = leaderWith(logWith([]), { isr: [1] })
     machine.step(followOf(2, 7))
@@ -752,7 +754,7 @@ describe('a change of the ISR', () => {
 })
 
 describe('the session of a follower', () => {
-  /** Broker 2 has acknowledged both records. */
+  /** Creates a leader with two records, both of which broker 2 has acknowledged. */
   function acknowledged(): PartitionMachine {
     const machine = leaderWith(logWith([2, 2]))
     machine.step(followAt(2))

@@ -6,8 +6,8 @@ import { Scenario } from './scenario.ts'
 const DIRECTORY = join(import.meta.dirname, 'scenarios')
 
 /**
- * A transcript has explanations (lines that begin with #) and blocks of commands, a line of four dashes, and what happened. MILLRACE_REWRITE=1
- * writes what happens now into the files; read the difference before you commit it.
+ * Replays a transcript. Lines that begin with # are explanations, and each block has commands, a line of four dashes,
+ * and the expected output. MILLRACE_REWRITE=1 overwrites the expected output, so review the diff before you commit it.
  */
 function replay(text: string): string {
   const scenario = new Scenario()

@@ -43,24 +43,25 @@ export const QuarantinedPartition = proto('QuarantinedPartition', {
   /** The partition epoch that the broker knows. The controller ignores a report with another epoch, and the broker resends it if it is still true. */
   partitionEpoch: field(4, sint32),
   /**
-   * The replica has no log, or an empty one that is not considered complete: as far as the broker knows, nothing was ever written to it.
+   * True if the broker sees no sign that the replica ever had records: it has no log, or an empty log that is not
+   * trusted as complete.
    */
   blank: field(5, bool),
   /** The replica was quarantined before the current leader epoch began, so it has not led in it. */
   hasNotLed: field(6, bool),
-  /** The replica may have acknowledged records in the current leader epoch, and requests a new one, in which those acks are void. */
+  /** Requests a new leader epoch, to invalidate any acks that the replica sent in the current one. */
   revokesAcks: field(7, bool),
 })
 export type QuarantinedPartition = TypeOf<typeof QuarantinedPartition>
 
-/** A number that a broker increments and writes into a log directory before it reports it. */
+/** A directory generation: a counter that a broker increments and writes into a log directory before reporting it. */
 export const DirectoryGeneration = proto('DirectoryGeneration', {
   directoryId: field(1, string),
   generation: field(2, uint64),
 })
 export type DirectoryGeneration = TypeOf<typeof DirectoryGeneration>
 
-/** A log directory, as far as the placement of replicas depends on it. */
+/** The properties of a log directory that affect replica placement. */
 export const LogDirReport = proto('LogDirReport', {
   directoryId: field(1, string),
   path: field(2, string),
@@ -68,7 +69,10 @@ export const LogDirReport = proto('LogDirReport', {
   isCordonedInFile: field(4, bool),
 })
 
-/** Asks the controller to record the log directory of a replica, and to begin a leader epoch after this one. Resent until one begins. */
+/**
+ * Asks the controller to record a replica's log directory and to start a new leader epoch. It is resent until the epoch
+ * changes.
+ */
 export const DirectoryAssignment = proto('DirectoryAssignment', {
   topicId: field(1, string),
   partition: field(2, uint32),
@@ -77,7 +81,7 @@ export const DirectoryAssignment = proto('DirectoryAssignment', {
 })
 export type DirectoryAssignment = TypeOf<typeof DirectoryAssignment>
 
-/** The log directories of a broker, and its moves between them. Older releases neither send nor read it. */
+/** A broker's log directories, and the replica moves between them. Older releases neither send nor read this. */
 export const BrokerDisks = proto('BrokerDisks', {
   logDirs: repeated(1, LogDirReport),
   assignments: repeated(2, DirectoryAssignment),
@@ -87,7 +91,7 @@ export type BrokerDisks = TypeOf<typeof BrokerDisks>
 /** The first message of a broker after the hello. */
 export const Register = proto('Register', {
   brokerId: field(1, sint32),
-  /** New at every start of the process. */
+  /** An id that changes with every start of the process. */
   incarnationId: field(2, string),
   rack: optional(3, string),
   listeners: repeated(4, BrokerListener),
@@ -103,18 +107,21 @@ export const Register = proto('Register', {
   version: field(10, uint32),
   /** The ids of log directories that cannot be used; sixteen zero bytes if an id could not be read. */
   offlineDirectories: repeated(11, string),
-  /** Their paths, in the same order. */
+  /** The paths of `offlineDirectories`, in the same order. */
   offlinePaths: repeated(12, string),
   /**
    * The generations of the directories that have one. A smaller generation than the controller knows means that the directory was restored from an
    * older copy.
    */
   generations: repeated(13, DirectoryGeneration),
-  /** The term of the entry at `appliedIndex`. Null from older releases. */
+  /** The term of the entry at `appliedIndex`. Older releases do not send it. */
   appliedTerm: optional(14, sint64),
-  /** The CRC-32 of its payload. Null from older releases, and if the broker has it from a snapshot. */
+  /**
+   * The CRC-32 of the payload of the entry at `appliedIndex`. Null if the entry came from a snapshot, or if the sender
+   * is an older release.
+   */
   appliedChecksum: optional(15, uint32),
-  /** As far as the broker knows, all lower producer ids were allocated. Null from older releases. */
+  /** The first producer id that has not been allocated, as far as the broker knows. Older releases do not send it. */
   nextProducerId: optional(16, sint64),
   /** The bucket and prefix of `remote.log.storage.url`; empty without one. */
   tierLocation: field(17, string),
@@ -129,9 +136,9 @@ export const MissingRecords = proto('MissingRecords', {
   leaderEpoch: field(3, sint32),
   from: field(4, uint64),
   to: field(5, uint64),
-  /** The leader epoch of the last of these records. */
+  /** The leader epoch of the last missing record. */
   writtenEpoch: field(6, sint32),
-  /** The first epoch after it in the leader's log. */
+  /** The first epoch after `writtenEpoch` in the leader's log. */
   nextEpoch: optional(7, sint32),
 })
 export type MissingRecords = TypeOf<typeof MissingRecords>
@@ -148,7 +155,7 @@ export type ClockReading = TypeOf<typeof ClockReading>
 /** The clocks of the brokers and the active controller. */
 export const ClusterClocks = proto('ClusterClocks', {
   readings: repeated(1, ClockReading),
-  /** The controller still waits for readings, so a majority of these proves nothing. */
+  /** True while the controller is still waiting for readings, so a majority of those listed is not conclusive. */
   incomplete: field(2, bool),
 })
 export type ClusterClocks = TypeOf<typeof ClusterClocks>
@@ -161,14 +168,14 @@ export const Heartbeat = proto('Heartbeat', {
   /** The broker asks to stay fenced, because its disk is full or it is still opening its logs. */
   wantFence: field(4, bool),
   offlineDirectories: repeated(5, string),
-  /** Resent until another broker is the leader. */
+  /** Acknowledged records that this broker has and its leaders lack. Resent until the leader changes. */
   missingAtLeaders: repeated(6, MissingRecords),
   /** The paths of `offlineDirectories`, in the same order. Older brokers do not send them. */
   offlinePaths: repeated(7, string),
   generations: repeated(8, DirectoryGeneration),
   /** The log directories whose disk is full. */
   fullDirectories: repeated(9, string),
-  /** Null from older releases. */
+  /** The broker's clocks. Older releases do not send them. */
   clock: optional(15, ClockReading),
   disks: optional(12, BrokerDisks),
 })
@@ -182,7 +189,10 @@ export const AlterPartitionItem = proto('AlterPartitionItem', {
   leaderEpoch: field(4, sint32),
   partitionEpoch: field(5, sint32),
   isr: repeated(6, IsrMember),
-  /** The leader offers the partition to these followers, which it cannot reach. `isr` is the current ISR, so older releases change nothing. */
+  /**
+   * Followers that the leader cannot reach and offers to resign to. `isr` is then the current ISR, so older controllers
+   * treat the proposal as a no-op.
+   */
   resignsTo: repeated(7, sint32),
 })
 export type AlterPartitionItem = TypeOf<typeof AlterPartitionItem>
@@ -259,9 +269,9 @@ export const BrokerFrame = frame('BrokerFrame', {
       brokerEpoch: field(2, sint64),
       commits: repeated(3, TierCommit),
       purged: repeated(4, string),
-      /** The ID of a claim in the store of this broker. The first one counts. */
+      /** The ID of a claim on this broker's object store. The controller accepts only the first claim. */
       claim: optional(5, string),
-      /** The next generation of the bucket. Any other value has no effect. */
+      /** The bucket's new generation. It is ignored unless it is the current generation plus one. */
       generation: field(6, uint64),
     }),
   ],
@@ -270,9 +280,9 @@ export type BrokerFrame = ReturnType<typeof BrokerFrame.decode>
 
 /** Active controller → broker; `NotLeader` comes from any other controller. */
 export const ControllerFrame = frame('ControllerFrame', {
-  /** This node is not the active controller. The message has the leader that it knows (-1: none), and the term. */
+  /** Sent by a node that is not the active controller, with the leader that it knows (or -1) and the term. */
   notLeader: [1, proto('NotLeader', { leaderId: field(1, sint32), term: field(2, sint64) })],
-  /** The registration is committed: the epoch is the index of its entry. */
+  /** Confirms that the registration is committed. The broker epoch is the index of its log entry. */
   registered: [
     2,
     proto('Registered', { brokerEpoch: field(1, sint64), clusterId: field(2, string), term: field(3, sint64) }),
@@ -286,7 +296,9 @@ export const ControllerFrame = frame('ControllerFrame', {
       retriable: field(3, bool),
     }),
   ],
-  /** Also sent without a heartbeat, when a broker that is shutting down may stop. */
+  /**
+   * The response to a heartbeat. It is also sent unprompted, to tell a broker in controlled shutdown that it may stop.
+   */
   heartbeatReply: [
     4,
     proto('HeartbeatReply', {
@@ -297,9 +309,9 @@ export const ControllerFrame = frame('ControllerFrame', {
       committedIndex: field(5, sint64),
       /** The current controllers. Empty if the metadata log does not list them. */
       controllers: repeated(6, ControllerAddress),
-      /** Null from older releases. */
+      /** The clock readings of the cluster. Older releases do not send them. */
       clocks: optional(15, ClusterClocks),
-      /** Whichever controller is active answers a `DirectoryAssignment`. */
+      /** True if `DirectoryAssignment` is supported, whichever controller is active. */
       assignsDirectories: optional(12, bool),
     }),
   ],
@@ -307,9 +319,12 @@ export const ControllerFrame = frame('ControllerFrame', {
   forwardReply: [
     6,
     /**
-     * The broker responds to its client when it has applied `index`. If `error` is not 0 there is no body. REQUEST_TIMED_OUT: another controller
-     * takes over and may still execute the request. NOT_CONTROLLER: it was not executed, and can be sent to the next controller; with the index
-     * -1 it comes from an older release, and may mean either.
+     * The response to a forwarded request. The broker relays it once it has applied `index`. There is no body if
+     * `error` is not 0.
+     *
+     * REQUEST_TIMED_OUT means that a new controller may still execute the request. NOT_CONTROLLER means that it was not
+     * executed and can be retried. If NOT_CONTROLLER has the index -1, it comes from an older release and may mean
+     * either.
      */
     proto('ForwardReply', {
       requestId: field(1, uint64),
@@ -329,14 +344,15 @@ export const ControllerFrame = frame('ControllerFrame', {
           index: field(1, uint64),
           term: field(2, uint64),
           payload: field(3, bytes),
-          /** `payload` is a Zstandard frame. Since protocol 8. */
+          /** Whether `payload` is a Zstandard frame. Since protocol 8. */
           compressed: field(4, bool),
         }),
       ),
       /** The index of the last committed entry. */
       committedIndex: field(2, sint64),
       /**
-       * The brokers that lost their connection to the controller and are not fenced. Null: no change, or the controller does not send them.
+       * The unfenced brokers that have lost their connection to the controller. Null if the list is unchanged or the
+       * controller does not send it.
        */
       lost: optional(3, proto('LostBrokers', { brokers: repeated(1, sint32) })),
     }),
@@ -350,7 +366,7 @@ export const ControllerFrame = frame('ControllerFrame', {
       data: field(3, bytes),
       /** Marks the last chunk. */
       last: field(4, bool),
-      /** `data` is a Zstandard frame. Since protocol 8. */
+      /** Whether `data` is a Zstandard frame. Since protocol 8. */
       compressed: field(5, bool),
     }),
   ],
@@ -363,7 +379,10 @@ export const ControllerFrame = frame('ControllerFrame', {
       count: field(4, int32),
     }),
   ],
-  /** The error codes of the commits, then those of the purged topics. The metadata has the changes at `index`. */
+  /**
+   * The error codes for the commits, followed by those for the purged topics. The changes are visible in the metadata
+   * from `index` on.
+   */
   tiersReply: [
     10,
     proto('TiersReply', { requestId: field(1, uint64), errors: repeated(2, sint32), index: field(3, sint64) }),

@@ -30,18 +30,18 @@ export const Purpose = enumeration('Purpose', [
   'offsets',
   'requests',
   'kafka',
-  /** As `kafka`, with the permissions of a user. Releases that cannot restrict them reject this purpose. */
+  /** Like `kafka`, but limited to a user's permissions. Releases that cannot enforce that reject this purpose. */
   'kafkaUser',
   /** An HTTP byte stream. */
   'http',
-  /** An HTTP byte stream to the console, with a request of a browser whose session is on that node. */
+  /** An HTTP byte stream that forwards a browser's console request to the node that holds its session. */
   'console',
 ])
 export type Purpose = TypeOf<typeof Purpose>
 
 export const HelloVoter = proto('HelloVoter', { id: field(1, int32), directoryId: field(2, string) })
 
-/** An entry of the metadata log. */
+/** The position of an entry in the metadata log. */
 export const HelloPosition = proto('HelloPosition', { index: field(1, sint64), term: field(2, sint64) })
 
 /** Where other nodes reach a controller. */
@@ -54,45 +54,53 @@ export type ControllerAddress = TypeOf<typeof ControllerAddress>
 
 /** A user on whose behalf a node acts. */
 export const HelloUser = proto('HelloUser', {
-  /** Null if the user is not authenticated. */
+  /** The user name, or null if the user is not authenticated. */
   name: optional(1, string),
-  /** The IP address. */
+  /** The user's IP address. */
   host: field(2, string),
 })
 export type HelloUser = TypeOf<typeof HelloUser>
 
-/** The cluster id and the incarnation are checked before any other message is handled. */
+/**
+ * The first message on a connection. Its cluster id and incarnation are checked before any other message is handled.
+ */
 export const Hello = proto('Hello', {
   purpose: field(1, Purpose),
-  /** Empty if the node does not belong to a cluster yet. */
+  /** The cluster id, or an empty string if the node does not belong to a cluster yet. */
   clusterId: field(2, string),
   nodeId: field(3, sint32),
   /** The id of the metadata directory for `raft`; for other purposes an id of the process. */
   incarnationId: field(4, string),
-  /** -1 if the node is not a registered broker. */
+  /** The broker epoch, or -1 if the node is not a registered broker. */
   brokerEpoch: field(5, sint64),
   /** The sender's `PROTOCOL_VERSION`. Both sides use the lower one. */
   version: field(6, int32),
-  /** raft: this node does not belong to a cluster yet. */
+  /** On `raft` connections: true if this node does not belong to a cluster yet. */
   blank: field(7, bool),
-  /** raft: the voters that this node knows; empty if `blank`. */
+  /** On `raft` connections: the voters that this node knows. Empty if `blank` is set. */
   voters: repeated(8, HelloVoter),
-  /** raft and broker: the leader and the term that this node knows. Between brokers: the sender's controller, or -1; null from older releases. */
+  /**
+   * On `raft` and `broker` connections: the Raft leader and term that this node knows. Between brokers, it is the
+   * sender's controller or -1, and older releases do not send it.
+   */
   leaderId: optional(9, sint32),
   term: field(10, sint64),
-  /** raft: where other nodes reach this one. Null from releases whose controllers cannot be changed while they run. */
+  /** On `raft` connections: this node's address. Releases that cannot change controllers at runtime do not send it. */
   address: optional(11, ControllerAddress),
-  /** raft and broker: the controllers that this node knows. */
+  /** On `raft` and `broker` connections: the controllers that this node knows. */
   controllers: repeated(12, ControllerAddress),
-  /** raft: distinguishes processes with the same directory id. Null from older releases. */
+  /** On `raft` connections: distinguishes processes with the same directory id. Older releases do not send it. */
   processId: optional(13, string),
-  /** kafkaUser: on whose behalf the node opens the connection. */
+  /** On `kafkaUser` connections: the user on whose behalf the node connects. */
   user: optional(14, HelloUser),
-  /** raft: an entry of the log at which `voters` are in effect. Null from older releases, and if `blank`. */
+  /**
+   * On `raft` connections: a log position at which `voters` are in effect. Null if `blank` is set or the sender is an
+   * older release.
+   */
   votersAt: optional(15, HelloPosition),
   /**
-   * requests: the stream is to be relayed to this broker. A relay echoes it in its response; older releases do not. The first frame in each
-   * direction is then the Hello of that end.
+   * On `requests` connections: the broker to which the stream should be relayed. A relay confirms by echoing this
+   * field, which older releases do not. The two ends then exchange their own Hello as their first frames.
    */
   relayTo: optional(16, sint32),
 })

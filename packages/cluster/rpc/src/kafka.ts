@@ -1,9 +1,9 @@
-// A client inside a node uses Kafka's protocol with another node, as over TCP.
+// Tunnels the Kafka protocol between a node's internal client and another node, like a TCP connection.
 import { bytes, field, proto, type TypeOf, uint32 } from './proto-message.ts'
 
 /**
- * In both directions between a client inside a node and another broker (`Hello.purpose` is `kafka`): a chunk of the Kafka protocol stream, split
- * anywhere. `taken` is flow control credit: the bytes that the sender has consumed since its last frame.
+ * A chunk of the Kafka protocol stream between a node's internal client and another broker (`Hello.purpose` is
+ * `kafka`). It is sent in both directions, and the stream may be split anywhere.
  */
 export const KafkaBytes = proto('KafkaBytes', {
   data: field(1, bytes),

@@ -1,12 +1,16 @@
-// The active controller sends the same metadata to every broker, so its link limits a large cluster. It compresses each piece once.
+// The active controller sends the same metadata to every broker, so its bandwidth limits the size of a cluster. It
+// therefore compresses the metadata, once for all brokers.
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
 import { detachedBytes, errorMessage } from '@millrace/base'
 import { ControllerFrame } from './control.ts'
 import { RpcDecodeError } from './proto-message.ts'
 
-/** Less is not worth a decompression in every broker. */
+/** The smallest size to compress. Below it, the saving does not justify decompression on every broker. */
 const MIN_BYTES = 8 * 1024
-/** More would make a long callback. Part of the protocol: brokers reject what decompresses to more. */
+/**
+ * The largest size to compress, which bounds how long the event loop is blocked. It is part of the protocol: brokers
+ * reject data that decompresses to more.
+ */
 const MAX_BYTES = 4 * 1024 * 1024
 const FASTEST = { params: { [constants.ZSTD_c_compressionLevel]: 1 } }
 
@@ -26,7 +30,7 @@ export function decompressMetadata(bytes: Uint8Array, { compressed }: { readonly
   }
 }
 
-/** An encoded `ControllerFrame` as brokers without compressed metadata read it. */
+/** Re-encodes a `ControllerFrame` for brokers that do not support compressed metadata. */
 export function withoutCompression(encoded: Uint8Array): Uint8Array {
   const frame = ControllerFrame.decode(encoded)
   if (frame.kind === 'snapshot' && frame.compressed)

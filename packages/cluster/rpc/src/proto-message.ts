@@ -71,7 +71,7 @@ export const uint32: WireType<number> = scalar(
   (to, value) => to.uint32(value),
   (from) => from.uint32(),
 )
-/** In zig-zag encoding, for values that are often -1. */
+/** A zig-zag encoded 32-bit integer, for values that are often -1. */
 export const sint32: WireType<number> = scalar(
   'sint32',
   0,
@@ -93,7 +93,7 @@ export const uint64: WireType<number> = scalar(
   (to, value) => to.uint64(value),
   (from) => exactNumber(from.uint64()),
 )
-/** In zig-zag encoding, for values that are often -1. */
+/** A zig-zag encoded 64-bit integer, for values that are often -1. */
 export const sint64: WireType<number> = scalar(
   'sint64',
   0,
@@ -145,7 +145,7 @@ export function enumeration<const W extends readonly string[]>(name: string, wor
 export function field<T>(tag: number, type: WireType<T>): Field<T> {
   return { tag, type, rule: 'single' }
 }
-/** Null if the field is missing. */
+/** Declares an optional field, which decodes to null if it is missing. */
 export function optional<T>(tag: number, type: WireType<T>): Field<T | null> {
   return { tag, type, rule: 'optional' }
 }
@@ -279,7 +279,7 @@ export function frame<const C extends Cases>(name: string, cases: C): ProtoFrame
 
 export type Declaration = ProtoMessage<object> | ProtoFrame<object> | ProtoEnum<string>
 
-/** The messages, frames and enums among the values, and all that they contain, each once. */
+/** Collects the messages, frames and enums in `values`, including nested ones, without duplicates. */
 export function declarationsIn(values: readonly unknown[]): Declaration[] {
   const open = new Set(values.filter((value) => typeof value === 'object') as (Declaration | WireType<unknown>)[])
   for (const one of open)

@@ -1,5 +1,5 @@
-// The messages between controllers. The control lane has RaftFrame in both directions, on one connection per pair, which usually the node with
-// the lower id opens. The bulk lane has SnapshotFrame.
+// The messages between controllers. The control lane carries RaftFrame in both directions, over one connection per pair
+// of nodes, usually opened by the node with the lower id. The bulk lane carries SnapshotFrame.
 import { ControllerAddress } from './hello.ts'
 import {
   bool,
@@ -36,7 +36,7 @@ export const RaftVoters = proto('RaftVoters', {
   clusterId: field(2, string),
   /** The target voter set. Empty until a leader has recorded it. */
   addresses: repeated(3, ControllerAddress),
-  /** No operator has changed the voters, although there are addresses. Only in log entries. */
+  /** True if no operator has changed the voters, even though addresses are recorded. Set only in log entries. */
   isStatic: field(4, bool),
 })
 
@@ -70,7 +70,7 @@ export const RaftFrame = frame('RaftFrame', {
     }),
   ],
   voteReply: [4, proto('VoteReply', { term: field(1, uint64), granted: field(2, bool) })],
-  /** A heartbeat if it has no entries. */
+  /** Replicates log entries. An append without entries is a heartbeat. */
   append: [
     5,
     proto('AppendEntries', {
@@ -79,7 +79,7 @@ export const RaftFrame = frame('RaftFrame', {
       prevTerm: field(3, uint64),
       entries: repeated(4, RaftEntry),
       commitIndex: field(5, uint64),
-      /** Echoed in the response. */
+      /** The leader's heartbeat round, which the response echoes. */
       round: field(6, uint64),
     }),
   ],
@@ -90,14 +90,17 @@ export const RaftFrame = frame('RaftFrame', {
       success: field(2, bool),
       /** On success: the last index that matches the leader's log and is on disk. On rejection: an index where the logs may match. */
       index: field(3, uint64),
-      /** On rejection: the term at that index. */
+      /** On rejection: the term of the entry at `index`. */
       hintTerm: field(4, uint64),
       round: field(5, uint64),
       /** On rejection: the rejected `prevIndex`. */
       refusedIndex: field(6, uint64),
-      /** The sender lost durable state: it replicates but is not in the quorum. */
+      /** True if the sender has lost durable state. It still replicates, but does not count toward the quorum. */
       forgetful: field(7, bool),
-      /** The sender's disk is stalled, slow or full: a leader with the same fault does not transfer leadership to it. */
+      /**
+       * True if the sender's disk is stalled, slow or full, so that a leader with a failing disk should not transfer
+       * leadership to it.
+       */
       stalled: field(8, bool),
     }),
   ],

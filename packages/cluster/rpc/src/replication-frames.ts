@@ -1,5 +1,6 @@
-// Every record passes an append and an ack, so these two and the progress message have codecs of their own, which need no tables and no objects for
-// 64-bit integers. All other messages, and all bytes that are not as expected, are left to the declarations in `replication.ts`.
+// Hand-written codecs for the hot replication messages: append, ack and progress. They need no lookup tables and
+// allocate no objects for 64-bit integers. Other messages and unexpected bytes fall back to the declarations in
+// `replication.ts`.
 import { assert } from '@millrace/base'
 import type { TypeOf } from './proto-message.ts'
 import { type Ack, type AppendMessage, FollowerFrame, LeaderFrame, type ProgressMessage } from './replication.ts'
@@ -31,13 +32,13 @@ export function encodeLeaderFrame({ refused, diverging, accepted, append, progre
   return pieces
 }
 
-/** The same bytes as `FollowerFrame.encode`. */
+/** A faster `FollowerFrame.encode` that produces the same bytes. */
 export function encodeFollowerFrame(frame: FollowerFrame): Uint8Array {
   if (frame.unfollow.length + frame.follow.length > 0) return FollowerFrame.encode(frame)
   return encodeAll(ACK, frame.ack, ({ durableEnd }) => durableEnd)
 }
 
-/** The same result and errors as `LeaderFrame.decode`. */
+/** A faster `LeaderFrame.decode` with the same results and errors. */
 export function decodeLeaderFrame(bytes: Uint8Array): LeaderFrame {
   const from = new FieldReader(bytes)
   const append: Append[] = []
@@ -56,7 +57,7 @@ export function decodeLeaderFrame(bytes: Uint8Array): LeaderFrame {
   return from.hasReadAll ? { refused: [], diverging: [], accepted: [], append, progress } : LeaderFrame.decode(bytes)
 }
 
-/** The same result and errors as `FollowerFrame.decode`. */
+/** A faster `FollowerFrame.decode` with the same results and errors. */
 export function decodeFollowerFrame(bytes: Uint8Array): FollowerFrame {
   const from = new FieldReader(bytes)
   const ack: TypeOf<typeof Ack>[] = []
@@ -120,12 +121,12 @@ class FieldWriter {
     this.bytes = Buffer.allocUnsafe(size)
   }
 
-  /** Zero is the default, and is omitted. */
+  /** Writes a numeric field, unless it has the default value of zero. */
   number(tag: number, value: number): void {
     if (value !== 0) this.field(numberKey(tag), value)
   }
 
-  /** A key, and a value or the length of what follows. */
+  /** Writes a field key followed by a varint, which is either the field's value or the length of its data. */
   field(key: number, value: number): void {
     const { bytes } = this
     bytes[this.at++] = key
@@ -135,7 +136,7 @@ class FieldWriter {
   }
 }
 
-/** Reads the messages of a frame, and their fields, in the order requested. It stops at anything else. */
+/** Reads a frame's messages and fields in the order that the caller expects, and stops at anything unexpected. */
 class FieldReader {
   private readonly bytes: Uint8Array
   private at = 0
@@ -147,7 +148,7 @@ class FieldReader {
     this.bytes = bytes
   }
 
-  /** Whether the frame has nothing but what was read. If not, the values that were read are invalid. */
+  /** Whether the whole frame was consumed. If not, the values that were read are invalid. */
   get hasReadAll(): boolean {
     return !this.isStopped && this.at === this.end && this.at === this.bytes.length
   }

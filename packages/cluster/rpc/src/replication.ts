@@ -32,13 +32,16 @@ export const Follow = proto('Follow', {
   topicId: field(1, string),
   partition: field(2, uint32),
   leaderEpoch: field(3, int32),
-  /** New for every Follow. Messages of other sessions are ignored. */
+  /** A session number that is new for every Follow. Messages of other sessions are ignored. */
   session: field(4, uint64),
   endOffset: field(5, uint64),
   /** The leader epoch of the last batch; -1 for an empty log. */
   lastEpoch: field(6, sint32),
   logStart: field(7, uint64),
-  /** The follower wants only the response. Earlier releases send records, too, until its Unfollow arrives. */
+  /**
+   * True if the follower wants only to compare logs. Leaders of earlier releases still send records until an Unfollow
+   * arrives.
+   */
   isProbe: field(8, bool),
 })
 export const Unfollow = proto('Unfollow', { session: field(1, uint64) })
@@ -58,7 +61,10 @@ export const AcceptedMessage = proto('AcceptedMessage', {
   leaderEpoch: field(2, int32),
   highWatermark: field(3, uint64),
   logStart: field(4, uint64),
-  /** Below this offset the leader's log may lack tombstones and transaction markers. Only if the follower's log ends below it. */
+  /**
+   * The offset below which the leader's log may lack tombstones and transaction markers. Sent only if the follower's
+   * log ends below it.
+   */
   purgedEnd: optional(5, uint64),
   /** For an empty follower of a tiered partition: a snapshot of the producers below its log start. */
   producers: optional(6, bytes),
@@ -80,7 +86,7 @@ export const RefusedMessage = proto('RefusedMessage', {
   /** With `outOfRange`: the follower has missed tombstones or transaction markers, and must copy the log again from this offset. */
   restartAt: optional(3, uint64),
 })
-/** The high watermark or the log start changed, and no Append was sent with them. */
+/** Announces a new high watermark or log start when there is no Append to carry it. */
 export const ProgressMessage = proto('ProgressMessage', {
   session: field(1, uint64),
   highWatermark: field(2, uint64),
@@ -92,7 +98,7 @@ export const ProgressMessage = proto('ProgressMessage', {
  */
 export const AppendMessage = proto('AppendMessage', {
   session: field(1, uint64),
-  /** The end of the follower's log. */
+  /** The offset at which the batches continue the follower's log. */
   baseOffset: field(2, uint64),
   highWatermark: field(3, uint64),
   logStart: field(4, uint64),

@@ -10,15 +10,18 @@ export const BrokerRequest = proto('BrokerRequest', {
   apiVersion: field(3, int32),
   /** The request without its header. */
   body: field(4, bytes),
-  /** The topics that the body names, as the sender knows them. A broker with a different topic of that name cannot respond. */
+  /**
+   * The sender's view of the topics named in the body. A broker that knows a different topic under one of these names
+   * cannot respond.
+   */
   topics: repeated(5, NamedTopic),
 })
 export type BrokerRequest = TypeOf<typeof BrokerRequest>
 
-/** The response, in the same version. The body is empty if the broker cannot respond. */
+/** The response to a `BrokerRequest`. */
 export const BrokerResponse = proto('BrokerResponse', {
   requestId: field(1, uint64),
-  /** In the same version; empty if the broker cannot respond. */
+  /** The response in the request's API version, or empty if the broker cannot respond. */
   body: field(2, bytes),
 })
 export type BrokerResponse = TypeOf<typeof BrokerResponse>

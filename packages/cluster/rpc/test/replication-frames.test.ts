@@ -13,7 +13,7 @@ const ROUNDS = 200
 let seed = 1
 const below = (limit: number): number => (seed = (seed * 48_271) % 0x7f_ff_ff_ff) % limit
 const some = <T>(max: number, make: () => T): T[] => Array.from({ length: below(max + 1) }, make)
-/** Near a power of two, so that every length of a varint occurs. */
+/** Returns a random number near a power of two, so that all varint lengths are covered. */
 const number = (): number => Math.min(2 ** below(54) - 1 + below(3), Number.MAX_SAFE_INTEGER)
 
 function leaderFrame(): LeaderFrame {
@@ -53,7 +53,7 @@ function sortedKeys(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).toSorted(([a], [b]) => (a < b ? -1 : 1)))
 }
 
-/** The bytes without their end, with a changed byte, and with an unknown field after them. */
+/** Returns three damaged variants: truncated, with one byte changed, and with an unknown field appended. */
 function damaged(bytes: Uint8Array): Buffer[] {
   const changed = Buffer.from(bytes)
   changed[below(Math.min(40, bytes.length + 1))] = below(256)

@@ -1,8 +1,9 @@
-// Node reports only the limits of the process's own cgroup, and not in every layout. Those of a pod or of a systemd slice are further up.
+// Node reports only the limits of the process's own cgroup, and not in every layout. The limits of a pod or systemd
+// slice are set on ancestor cgroups, so this file reads them directly.
 import { readFileSync } from 'node:fs'
 import { availableParallelism, totalmem } from 'node:os'
 
-/** The limits of a process's cgroups and all their ancestors. Null where they set none. */
+/** The effective limits of a process's cgroups and their ancestors. A limit that is not set is null. */
 export interface CgroupLimits {
   readonly memoryBytes: number | null
   /** The CPU quota in cores, such as 1.5. */
@@ -11,9 +12,9 @@ export interface CgroupLimits {
 
 /** The resources available to a process. */
 export interface Resources {
-  /** Null if only the machine limits it. */
+  /** The memory limit, or null if the only limit is the machine's memory. */
   readonly memoryBytes: number | null
-  /** An integer, at least 1. */
+  /** The number of usable cores, as an integer of at least 1. */
   readonly cores: number
 }
 
@@ -34,9 +35,9 @@ export function cgroupLimits(read: Read): CgroupLimits {
   const numbers = (path: string): number[] => read(path).trim().split(' ').map(Number)
   const unified = cgroupDirectories('', read)
   const memory = [
-    // Above memory.high the kernel throttles the process until it stalls.
+    // Treat memory.high as a limit too, because above it the kernel throttles the process to a standstill.
     ...unified.flatMap((dir) => [...numbers(`${dir}/memory.max`), ...numbers(`${dir}/memory.high`)]),
-    // This one includes the ancestor cgroups, which a container does not see.
+    // In cgroup v1, hierarchical_memory_limit includes the ancestor cgroups, which a container cannot see.
     ...cgroupDirectories('memory', read).flatMap((dir) => [
       Number(/^hierarchical_memory_limit (\d+)/m.exec(read(`${dir}/memory.stat`))?.[1]),
       ...numbers(`${dir}/memory.limit_in_bytes`),
@@ -51,7 +52,7 @@ export function cgroupLimits(read: Read): CgroupLimits {
   return { memoryBytes: lowest(memory), cores: lowest(quotas.map(([quota = 0, period = 0]) => quota / period)) }
 }
 
-/** No limit is written as `max`, as -1, or as nearly 2^63. */
+/** Returns the lowest limit, ignoring the values that mean unlimited: `max`, -1 and nearly 2^63. */
 function lowest(values: readonly number[]): number | null {
   const limits = values.filter((value) => value > 0 && value < Number.MAX_SAFE_INTEGER)
   return limits.length === 0 ? null : Math.min(...limits)
@@ -65,7 +66,7 @@ function cgroupDirectories(controller: string, read: Read): readonly string[] {
     .find((parts) => parts?.[1]?.split(',').includes(controller))?.[2]
   if (group === undefined) return []
   return findMounts(controller, read).flatMap(({ root, at }) => {
-    // A container has its own cgroup, not the root cgroup, at the mount point.
+    // Resolve the path relative to the mount's root, because a container mounts its own cgroup and not the root cgroup.
     const [above, names] = [pathSegments(root), pathSegments(group)]
     if (names.includes('..') || above.some((name, depth) => name !== names[depth])) return []
     const below = names.slice(above.length)

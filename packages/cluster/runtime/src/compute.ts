@@ -3,7 +3,10 @@ import { compress, compressAsync, inflateAsync, inflateStored, InvalidBatch } fr
 import { errorMessage, IoError } from '@millrace/base'
 import type { Codec, Compute, Done } from '@millrace/base'
 
-/** The default size of Node's thread pool: more concurrent calls would only hold more half-finished output in memory. */
+/**
+ * The limit on concurrent calls, equal to the default size of Node's thread pool. More would only hold more
+ * half-finished output in memory.
+ */
 const MAX_CONCURRENT = 4
 
 /**

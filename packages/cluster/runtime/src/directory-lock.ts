@@ -14,8 +14,9 @@ export interface DirectoryLock {
 }
 
 /**
- * Locks a directory, and creates it if it does not exist. Node has no file locks. LevelDB uses those of the kernel, so the lock of a killed process is
- * gone with it. Rejects with a `MillraceError` DIRECTORY_LOCKED if the directory is locked already, by this process or another one.
+ * Locks a directory, creating it if necessary. Node has no file locks, so this borrows LevelDB's kernel lock, which is
+ * released even if the process is killed. Rejects with the `MillraceError` DIRECTORY_LOCKED if any process, including
+ * this one, already holds the lock.
  */
 export async function lockDirectory(path: string): Promise<DirectoryLock> {
   const at = join(path, DIRECTORY_LOCK)
@@ -27,7 +28,7 @@ export async function lockDirectory(path: string): Promise<DirectoryLock> {
   return (await open(path, at)) ?? (await recreate(path, at))
 }
 
-/** Returns null if the database cannot be opened for another reason than its lock. */
+/** Opens the lock database. Returns null if that fails for any reason other than the lock being held. */
 async function open(path: string, at: string): Promise<DirectoryLock | null> {
   const level = new Level(at)
   try {

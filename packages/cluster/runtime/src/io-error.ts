@@ -1,7 +1,7 @@
 import { errorMessage, IoError } from '@millrace/base'
 import type { Done, IoErrorCode } from '@millrace/base'
 
-/** The operating system's error names and the codes of `IoError`. All other names become EOTHER. */
+/** Maps the operating system's error names to `IoError` codes. All other names become EOTHER. */
 const CODES: ReadonlyMap<string, IoErrorCode> = new Map<string, IoErrorCode>([
   ['ENOENT', 'ENOENT'],
   ['ENOTDIR', 'ENOENT'],
@@ -9,7 +9,7 @@ const CODES: ReadonlyMap<string, IoErrorCode> = new Map<string, IoErrorCode>([
   ['ENOTEMPTY', 'EEXIST'],
   ['ENOSPC', 'ENOSPC'],
   ['EDQUOT', 'ENOSPC'],
-  // A file size limit, set for the process or by the file system.
+  // Reaching the file size limit of the process or of the file system counts as a full disk.
   ['EFBIG', 'ENOSPC'],
   ['EROFS', 'EROFS'],
   ['EMFILE', 'EMFILE'],
@@ -21,7 +21,8 @@ const CODES: ReadonlyMap<string, IoErrorCode> = new Map<string, IoErrorCode>([
   ['EBUSY', 'EBUSY'],
   ['EADDRINUSE', 'EADDRINUSE'],
   ['EIO', 'EIO'],
-  // A directory where a file was expected, and the errors of file systems that detect a wrong checksum. libuv has no names for the last two.
+  // These errors count as damage: a directory where a file was expected, and a checksum mismatch detected by the file
+  // system. libuv has no names for the last two entries.
   ['EISDIR', 'EIO'],
   ['EILSEQ', 'EIO'],
   ['EBADMSG', 'EIO'],

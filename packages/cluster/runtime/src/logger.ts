@@ -33,7 +33,7 @@ export function processLogger(options: LoggerOptions = {}): Logger {
   return new PinoLogger(pino(settings, stream))
 }
 
-/** JSON escapes only some terminal control characters. The others can be escaped in the same way. */
+/** Escapes the terminal control characters that JSON serialization leaves unescaped. */
 function plainLines(out: DestinationStream): DestinationStream {
   return { write: (line) => out.write(terminalText(line, '\n')) }
 }
@@ -47,8 +47,8 @@ function destination(write: ((line: string) => void) | undefined): DestinationSt
 }
 
 /**
- * Makes errors readable, which JSON would write as `{}`. A failure of a disk or of the network becomes its message,
- * because the stack does not help an operator. Any other error is a bug, so its stack is written too.
+ * Formats the errors among the log fields, because JSON would write them as `{}`. A disk or network error is logged as
+ * its message only: a stack does not help an operator. Any other error is a bug, so its stack is logged too.
  */
 function readableErrors(fields: Record<string, unknown>): Record<string, unknown> {
   let readable: Record<string, unknown> | null = null

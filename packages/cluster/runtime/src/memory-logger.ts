@@ -7,7 +7,7 @@ export interface LogLine {
   readonly event: string
 }
 
-/** A logger for tests. It keeps the newest lines, also those of its children. */
+/** A logger for tests. It keeps the most recent lines, including those of child loggers. */
 export class MemoryLogger implements Logger {
   readonly lines: LogLine[]
   private readonly fields: LogFields

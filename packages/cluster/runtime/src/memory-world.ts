@@ -24,26 +24,29 @@ import { SystemTimers } from './timers.ts'
 
 /** Parts of a node's world that it shares with other nodes or keeps when it restarts. Missing parts are created. */
 export interface MemoryWorldOptions {
-  /** The node's name on the network. Together with `seed` it is the seed of the node's random numbers. */
+  /** The node's name on the network. It is combined with `seed` to seed the node's random numbers. */
   readonly name: string
   readonly seed?: string
-  /** Shared by the nodes that can connect to each other. */
+  /** The in-memory network. Nodes that share it can connect to each other. */
   readonly network?: DirectNetwork
-  /** Passed on when a node restarts, as is `raftStore`. */
+  /** The node's disk. To restart a node with its data, pass the same `disk` and `raftStore` again. */
   readonly disk?: Disk
   readonly raftStore?: RaftStoreFactory
   readonly log?: Logger
-  /** For the connections of clients; default: TCP. */
+  /** The transport for client connections. Defaults to TCP. */
   readonly streams?: ByteStreams
-  /** Default: real buckets and directories. */
+  /** Opens an object store. By default, real buckets and directories are used. */
   readonly openObjectStore?: OpenObjectStore
   readonly clock?: Clock
   readonly random?: Random
-  /** Called when the node stops because of an error, before the call throws. A test removes the node here. */
+  /** Called on a fatal error, just before `world.fatal` throws. Tests use it to remove the node. */
   readonly fatal?: (code: FatalCode, cause: unknown) => void
 }
 
-/** The world of a node that runs in this process with others: real time, connections and disks in memory. */
+/**
+ * Creates the world of a node that shares this process with other nodes. Time is real, while disks and peer connections
+ * are in memory.
+ */
 export function memoryWorld(options: MemoryWorldOptions): World {
   const clock = options.clock ?? new SystemClock()
   const log = options.log ?? new MemoryLogger()

@@ -30,7 +30,7 @@ const FATAL_REASONS: Readonly<Record<FatalCode, string>> = {
 /** Options of {@link productionWorld}. */
 export interface ProductionOptions {
   readonly logger?: LoggerOptions
-  /** Replaces the logger that `logger` describes. */
+  /** A logger to use instead of creating one from the `logger` options. */
   readonly log?: Logger
   /** Exits the process and must not return; default: `process.exit`. */
   readonly exit?: (code: number) => never

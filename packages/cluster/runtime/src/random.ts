@@ -7,7 +7,10 @@ const TWO_32 = 2 ** 32
 /** The state of xoshiro128**: four words, not all zero. */
 type Words = Uint32Array
 
-/** Random numbers of the machine. `fill` is cryptographically secure. The numbers come from a fast generator that is seeded from the same source. */
+/**
+ * The production source of randomness. `fill` is cryptographically secure. Numbers come from a faster generator with a
+ * secure seed.
+ */
 export class CryptoRandom implements Random {
   private readonly words: Words = randomFillSync(new Uint32Array(4))
 
@@ -81,7 +84,7 @@ function rotate(word: number, by: number): number {
   return (word << by) | (word >>> (32 - by))
 }
 
-/** Draws again if the number is above the last multiple of `n`, so that all results are equally likely. */
+/** Returns a random integer below `n`. Uses rejection sampling, so that all results are equally likely. */
 function below(words: Words, n: number): number {
   assert(Number.isSafeInteger(n) && n > 0, `cannot draw a number below ${n}`)
   if (n > TWO_32) return belowLarge(words, n)

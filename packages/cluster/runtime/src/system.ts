@@ -5,27 +5,40 @@ import type { IoErrorCode } from '@millrace/base'
 export interface System {
   readonly name: 'linux' | 'macos' | 'windows'
   /**
-   * Whether a write with O_DSYNC is on disk when it returns. macOS leaves it in the drive's cache, and Node has no such flag on Windows. libuv's
-   * `fdatasync` flushes that cache on both: it is F_FULLFSYNC and FlushFileBuffers.
+   * Whether a write with O_DSYNC is on disk when it returns. macOS leaves the data in the drive's cache, and Node has
+   * no such flag on Windows. On both, libuv's `fdatasync` flushes the cache (with F_FULLFSYNC and FlushFileBuffers).
    */
   readonly syncsOnWrite: boolean
   /** Whether a file or directory can be synced only through a descriptor that is open for writing. */
   readonly syncNeedsWriteAccess: boolean
-  /** The errors of a file system that does not support directory syncs. Only its own journal protects names there. */
+  /**
+   * The error codes that mean that a file system cannot sync directories. File names then rely on the file system's
+   * journal for durability.
+   */
   readonly noDirectorySync: readonly string[]
-  /** Whether an open file cannot be replaced, and its directory cannot be renamed. Virus scanners also open files that have just been written. */
+  /**
+   * Whether an open file prevents replacing that file or renaming its directory. Virus scanners can cause this too, by
+   * opening newly written files.
+   */
   readonly openFilesBlockRenames: boolean
-  /** Whether the default file system is case-insensitive. Nodes assume that everywhere, because any system can mount one. */
+  /**
+   * Whether the default file system is case-insensitive. Nodes always assume that it is, because any operating system
+   * can mount such a file system.
+   */
   readonly ignoresCase: boolean
-  /** Whether a synced write of LevelDB is on disk. On macOS it calls a plain `fsync`, which leaves it in the drive's cache. */
+  /**
+   * Whether a synced LevelDB write reaches the disk. On macOS, LevelDB calls a plain `fsync`, which leaves the data in
+   * the drive's cache.
+   */
   readonly levelFlushesDrive: boolean
   /** Whether LevelDB's errors are localized. They have no codes, so {@link LEVEL_FAILURES} may not recognise them. */
   readonly translatesErrors: boolean
   /** Whether a process can be stopped gracefully, or paused, with a signal. On Windows every signal from another process kills it. */
   readonly hasSignals: boolean
   /**
-   * The options of `spawn` for a process that only its parent stops, so not Ctrl-C. On Windows `detached` detaches the console, and each
-   * child of that process gets a window. Without it the process is killed when its parent exits.
+   * The `spawn` options for a background process that only its parent can stop, and Ctrl-C cannot. On Windows,
+   * `detached` detaches the console, so each child of the process opens a window. Without `detached`, the process is
+   * killed when its parent exits.
    */
   readonly background: { readonly detached: boolean; readonly windowsHide: boolean }
 }
@@ -62,12 +75,15 @@ const WINDOWS: System = {
 /** The supported systems, by their names. */
 export const SYSTEMS: Readonly<Record<System['name'], System>> = { linux: LINUX, macos: MACOS, windows: WINDOWS }
 
-/** The system on which this process runs. Another Unix gets the capabilities of macOS, which assume less than those of Linux. */
+/**
+ * Returns the capabilities of the current operating system. Other Unix systems are treated as macOS, which offers fewer
+ * guarantees than Linux.
+ */
 export function currentSystem(): System {
   return process.platform === 'linux' ? LINUX : process.platform === 'win32' ? WINDOWS : MACOS
 }
 
-/** What file systems and file managers put into a directory that is otherwise empty. */
+/** The entries that file systems and file managers create in an otherwise empty directory. */
 export const SYSTEM_FILES: readonly string[] = [
   'lost+found',
   '.DS_Store',

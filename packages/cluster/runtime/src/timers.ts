@@ -1,8 +1,12 @@
-// Imported, because application tests replace the globals with fake timers, and the nodes must keep running.
+// Import the timer functions, so that nodes keep running when an application's tests replace the globals with fake
+// timers.
 import { clearImmediate, clearTimeout, setImmediate, setTimeout } from 'node:timers'
 import { type Clock, MAX_TIMER_MS, type Timer, type Timers } from '@millrace/base'
 
-/** How often callbacks can extend a turn by registering new callbacks, before the event loop reads input again. */
+/**
+ * How many times end-of-turn callbacks can extend a turn by registering more callbacks, before the event loop reads
+ * input again.
+ */
 const ROUNDS_PER_TURN = 16
 
 /**
@@ -58,7 +62,7 @@ export class SystemTimers implements Timers {
     try {
       while (at < batch.length) (batch[at++] as () => void)()
     } finally {
-      // The other callbacks of the batch run although one of them threw an error.
+      // If a callback threw, requeue the rest of the batch so that it still runs.
       if (at < batch.length) this.pending = batch.slice(at).concat(this.pending)
     }
   }
@@ -83,7 +87,7 @@ class SystemTimer implements Timer {
 
   private arm(): NodeJS.Timeout {
     const delayMs = Math.ceil((this.dueUs - this.clock.monotonicUs()) / 1000)
-    // A longer delay needs several timeouts.
+    // A delay above `MAX_TIMER_MS` is split into several timeouts.
     return setTimeout(this.fire, Math.min(Math.max(delayMs, 1), MAX_TIMER_MS))
   }
 

@@ -6,8 +6,8 @@ export interface Turns {
 }
 
 /**
- * Runs callbacks in a later turn of the event loop, in the order in which they were
- * registered: for in-memory implementations, whose results are ready at once.
+ * Runs callbacks in order in a later event loop turn. In-memory implementations use it to report their results
+ * asynchronously.
  */
 export class DeferredTurns implements Turns {
   private queue: (() => void)[] = []

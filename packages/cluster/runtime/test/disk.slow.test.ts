@@ -36,7 +36,7 @@ describe('NodeDisk', () => {
     const program = join(import.meta.dirname, 'programs', 'fill-limited-file.ts')
     // The shell counts the limit in blocks of 512 bytes: after 4 appends of 1000 bytes there is space for 96 more.
     const shell = spawnSync('sh', ['-c', 'ulimit -f 8; exec "$0" "$1" "$2"', process.execPath, program, path])
-    // A limit for the size of a file counts as a full disk.
+    // Reaching the file size limit is reported as a full disk.
     const size = { code: 'ENOSPC', size: 4000, onDisk: 4000 }
     expect(JSON.parse(shell.stdout.toString())).toEqual({
       failures: [size, size],

@@ -23,14 +23,14 @@ async function listen(start: (done: Done<Listener>) => void): Promise<void> {
   listener = await awaitCall<Listener>(env, start)
 }
 
-/** Opens connections that say nothing, and returns how many of them are closed. */
+/** Opens `count` connections that send nothing, and returns how many of them the server closes. */
 async function closedOf(count: number): Promise<number> {
   let [connected, closed] = [0, 0]
   const { port } = (listener as Listener).address
   for (let next = 0; next < count; next++) {
     const socket = connect(port, at.host, () => connected++).resume()
     sockets.push(socket.on('error', () => {}).on('close', () => closed++))
-    // The queue of the kernel for new connections is short.
+    // Wait after every 100 connections, because the kernel's accept queue is short.
     if (next % 100 === 99) await untilReal(() => connected > next, 'the connections')
   }
   await untilReal(() => connected === count, 'the connections')

@@ -15,7 +15,7 @@ const env = { until: untilReal, end: async () => {} }
 const localhost = { host: '127.0.0.1', port: 0 }
 const METHOD = '/millrace.Peer/Control'
 
-/** Echoes frames, refuses hellos that do not say "hi", and counts. */
+/** A peer handler that echoes frames. */
 class Echo implements PeerHandler {
   closedWhy = ''
   private readonly stream: PeerStream
@@ -37,7 +37,6 @@ class Echo implements PeerHandler {
   }
 }
 
-/** Records the events of an opener. */
 class RecordingHandler implements PeerHandler {
   readonly events: string[] = []
 
@@ -85,7 +84,7 @@ afterEach(async () => {
 
 const ECHO = ['opened', 'frame still there?']
 
-/** Opens a correct stream and returns its events. */
+/** Opens a well-behaved stream and returns its events, to check that the listener still works. */
 async function echoes(): Promise<readonly string[]> {
   const handler = new RecordingHandler()
   const stream = new GrpcPeers().open(listener.address, 'control', Buffer.from('hi'), handler)

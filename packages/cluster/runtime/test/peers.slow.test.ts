@@ -10,7 +10,10 @@ async function grpcEnv(): Promise<PeersEnv> {
   return { acceptor: new GrpcPeers(), opener: new GrpcPeers(), at, until: untilReal, end: async () => {} }
 }
 
-/** Most cases use the control lane. These peers send it over the replication lane, whose messages bypass grpc-js, and the reverse. */
+/**
+ * Swaps the control and replication lanes. Most contract cases use the control lane, so this runs them over the
+ * replication lane, whose messages bypass grpc-js.
+ */
 function withSwappedLanes(peers: Peers): Peers {
   const swapped: Record<Lane, Lane> = { control: 'replication', replication: 'control', bulk: 'bulk' }
   return {

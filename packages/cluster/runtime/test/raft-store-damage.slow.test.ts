@@ -43,7 +43,7 @@ function entry(index: number, bytes = 100): Entry {
   return { index, term: 3, kind: 'data', payload: new Uint8Array(bytes).fill(index) }
 }
 
-/** A store of ten entries, each its own batch, closed. */
+/** Creates a store, writes ten entries in separate batches, and closes it. */
 async function filled(): Promise<void> {
   const store = await open()
   await write(store, { hardState: { term: 3, votedFor: VOTER } })
@@ -78,7 +78,7 @@ async function readAll(store: RaftStore): Promise<number[][]> {
   return entries.map(({ payload }) => [...payload])
 }
 
-/** Opens the store and returns the reason of its damage; null if it is not damaged or not empty. */
+/** Opens the store and returns why it is damaged. Returns null unless it is both damaged and empty. */
 async function damage(): Promise<string | null> {
   const state = await reopened()
   return state.damage === null || state.lastIndex > 0 ? null : state.damage.reason

@@ -9,7 +9,7 @@ const ask = <T>(call: (done: Done<T>) => void): Promise<T> =>
   new Promise((resolve, reject) => call((error, value) => (error === null ? resolve(value) : reject(error))))
 const entry = (index: number): Entry => ({ index, term: 1, kind: 'data', payload: new Uint8Array(10) })
 
-/** Timers without the second between two attempts. */
+/** Returns timers that skip the one-second delay between retries. */
 function withoutDelays(): Timers {
   const timers = new SystemTimers(new SystemClock())
   return { after: (_us, run) => timers.after(0, run), endOfTurn: (run) => timers.endOfTurn(run) }
@@ -30,7 +30,7 @@ it.each([
   const path = join(directory.path, 'raft')
   const store = await ask<RaftStore>((done) => stores.open(path, done))
   await ask<void>((done) => store.write({ token: 1, append: [entry(1)] }, done))
-  // The next attempt opens the database again, as a new object whose writes succeed.
+  // Only this instance fails. The retry reopens the database as a new instance, whose writes succeed.
   const inner = (store as unknown as { log: Batching }).log
   let refused = 0
   inner.batch = () => Promise.reject(new Error(`IO error: ${path}/log-1/000003.log: ${problem} ${++refused}`))
@@ -64,7 +64,7 @@ it('a store that could not be created on a full disk can be created when there i
   const path = join(directory.path, 'raft')
   const stores = new LevelStoreFactory({ timers: new SystemTimers(new SystemClock()), log: new MemoryLogger() })
   const open = (): Promise<RaftStore> => ask((done) => stores.open(path, done))
-  // The disk becomes full between the first files and `quorum-state`.
+  // Simulate a disk that fills up after the first files are written, but before `quorum-state` is.
   mkdirSync(path)
   symlinkSync('/dev/full', join(path, 'quorum-state.tmp'))
   await expect(open()).rejects.toMatchObject({ code: 'ENOSPC' })

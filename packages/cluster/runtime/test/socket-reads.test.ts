@@ -15,7 +15,7 @@ const random = new SeededRandom(process.env['MILLRACE_SEED'] ?? 'reads')
 const SENT = Buffer.alloc(1_000_000)
 random.fill(SENT)
 
-/** Reads `SENT`, each time into a target of random size. */
+/** Reads all of `SENT` from the socket, using a target buffer of random size for each read. */
 async function readAll(socket: Socket, shouldPause = (): boolean => false) {
   const received = Buffer.alloc(SENT.length + 1)
   const counts = { copiedChunks: 0, whilePaused: 0 }

@@ -19,7 +19,10 @@ export interface StateBatch {
 export interface ShareState {
   /** Identifies this state: it changes when the offsets are reset, and when the state is deleted and created again. */
   readonly stateEpoch: number
-  /** All records before it are finished. -1 until the partition leader has applied `share.auto.offset.reset`. */
+  /**
+   * The offset below which all records are finished. It is -1 until the partition leader has applied
+   * `share.auto.offset.reset`.
+   */
   readonly startOffset: number
   /** How many records from the start offset on are finished. */
   readonly deliveryCompleteCount: number
@@ -40,7 +43,10 @@ export interface AcquiredRange {
   readonly deliveryCount: number
 }
 
-/** As on the wire: one type for the whole range, or one for each offset. 0 gap, 1 accept, 2 release, 3 reject, 4 renew. */
+/**
+ * An acknowledgement in wire format, with either one type for the whole range or one per offset. The types are 0 gap, 1
+ * accept, 2 release, 3 reject and 4 renew.
+ */
 export interface Acknowledgement {
   readonly firstOffset: number
   readonly lastOffset: number

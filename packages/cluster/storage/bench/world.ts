@@ -1,4 +1,4 @@
-// What the benches share: a production world on a temporary folder of a real disk, or one in memory, and figures by processor time.
+// Shared benchmark helpers: a world on a real disk or in memory, and CPU time measurements.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Done, World } from '@millrace/base'
@@ -21,7 +21,7 @@ export interface BenchDirectory {
   remove(): void
 }
 
-/** A directory on the disk under DIR (the temporary folder unless given), or in memory. */
+/** Opens a log directory in memory, or on disk under `DIR` (by default the system's temporary directory). */
 export async function benchDirectory(
   kind: 'disk' | 'memory',
   options: Partial<LogDirectoryOptions> = {},
@@ -74,7 +74,10 @@ export function createLogs(
   )
 }
 
-/** Runs and prints wall time, and the processor time of this thread: in all, and for the longest turn of the event loop. */
+/**
+ * Calls `run`, then prints the wall time, this thread's total CPU time, and the CPU time of the longest event loop
+ * turn.
+ */
 export async function watchTurns(what: string, run: () => unknown): Promise<void> {
   const cpuMs = (): number => (process.threadCpuUsage().user + process.threadCpuUsage().system) / 1000
   const [startMs, firstMs] = [performance.now(), cpuMs()]

@@ -6,7 +6,7 @@ export type { BatchVerdict, TimestampHit } from '@millrace/records'
 /** Increases with every truncation. Results of operations that began in an older generation are ignored. */
 export type Generation = number
 
-/** The topic settings that a log uses. Bytes and milliseconds; `LONG_MAX` for no limit. */
+/** The topic settings that a log uses. Sizes are in bytes and times in milliseconds. `LONG_MAX` means no limit. */
 export interface LogConfig {
   readonly segmentBytes: number
   readonly segmentMs: number
@@ -14,60 +14,78 @@ export interface LogConfig {
   readonly indexIntervalBytes: number
   readonly segmentIndexBytes: number
   readonly maxMessageBytes: number
-  /** -1: unlimited. */
+  /** How long records are kept, or -1 for no limit. */
   readonly retentionMs: number
-  /** -1: unlimited; per partition. */
+  /** The size limit per partition, or -1 for no limit. */
   readonly retentionBytes: number
   readonly cleanupPolicy: readonly ('delete' | 'compact')[]
   readonly fileDeleteDelayMs: number
   /** How long a tombstone stays after the first compaction that reads it. */
   readonly deleteRetentionMs: number
-  /** Younger records are not compacted. */
+  /** Records younger than this are not compacted. */
   readonly minCompactionLagMs: number
-  /** A log with older dirty records is compacted even if its dirty part is small. */
+  /** A log with dirty records older than this is compacted even if its dirty part is small. */
   readonly maxCompactionLagMs: number
-  /** A log is compacted when a larger part of it is dirty. */
+  /** A log is compacted once its dirty fraction exceeds this ratio. */
   readonly minCleanableDirtyRatio: number
   /** Segments with a pending compaction do not count toward `retentionBytes`. Default false, as in Kafka. */
   readonly compactsFirst?: boolean
-  /** Only a tiered log has it. It replaces `retentionMs` and `retentionBytes`. */
+  /** The local retention of a tiered log, which replaces `retentionMs` and `retentionBytes`. Other logs have none. */
   readonly local?: LocalRetention
 }
 
 /** Counts of the compactions in a directory since it was opened. Times are wall time in milliseconds. */
 export interface CompactionCounts {
-  /** Each pass compacts one log. */
+  /** The number of compaction passes. Each pass compacts one log. */
   readonly passes: number
   readonly failures: number
   /** Bytes by which the logs became smaller. */
   readonly cleanedBytes: number
   /** Time of the last successful pass; null before the first one. */
   readonly lastPassMs: number | null
-  /** Since when the longest-waiting log has needed compaction; null if none does. */
+  /** The time at which the longest-waiting log became due for compaction, or null if none is waiting. */
   readonly waitingSinceMs: number | null
 }
 
 export interface LogEvents {
-  /** All records below `end` are on disk. Ignore the call if `generation` is not the log's current one. */
+  /** Called when all records below `end` are on disk. Ignore the call if `generation` is not the log's current one. */
   durable(end: number, generation: Generation): void
-  /** The disk failed, and the log rejects reads and appends from now on. */
+  /** Called when the disk fails. The log rejects reads and appends from then on. */
   failed(error: IoError): void
   /**
    * Returns the last offset of the producer's last batch, or null if the producer is unknown. Compaction keeps the header of that
    * batch. Without this method it keeps the headers of all producers.
    */
   lastBatchOf?(producerId: number): number | null
-  /** Compaction keeps the tombstones and transaction markers from this offset on, because a follower or a restore point is about to copy them. */
+  /**
+   * Returns the offset from which compaction must keep tombstones and transaction markers, because a follower or a
+   * restore point is about to copy them.
+   */
   purgeLimit?(): number
-  /** A new compaction removes no record in favor of one at or above this offset, because a restore point ends there. */
+  /**
+   * Returns the offset at which a restore point ends. A new compaction does not let records at or above it supersede
+   * earlier ones.
+   */
   compactionLimit?(): number
-  /** Deleted segments stay from this offset on for `readPinned`, unless the disk is full. A later `advanceLogStart` drops them. */
+  /**
+   * Returns the offset from which deleted segments must be kept for `readPinned`, unless the disk is full. A later
+   * `advanceLogStart` drops them.
+   */
   pinnedStart?(): number
-  /** Compaction has removed tombstones or transaction markers below `end`, within this call. Reads that are in progress may still have them. */
+  /**
+   * Called at the moment when compaction removes tombstones or transaction markers below `end`. Reads in progress may
+   * still return them.
+   */
   purged?(end: number): void
-  /** The log is damaged, and rejects reads and appends from now on. `PartitionLog.quarantined` has the reason. */
+  /**
+   * Called when the log is found to be damaged. It rejects reads and appends from then on. `PartitionLog.quarantined`
+   * has the reason.
+   */
   quarantined?(reason: string): void
-  /** Whether no other replica is in sync. Then a part that cannot be read fails its reads, but does not quarantine the log. */
+  /**
+   * Whether this is the only in-sync replica. If so, an unreadable part only fails its own reads, and does not
+   * quarantine the log.
+   */
   isLastCopy?(): boolean
 }
 
@@ -75,7 +93,10 @@ export interface LogEvents {
 export interface ReadMemory {
   /** Returns `bytes` bytes that nothing else uses. */
   take(bytes: number): Uint8Array
-  /** With this method, results may be memory of the tail cache. Do not change it, and call `release` once when it is no longer needed. */
+  /**
+   * If this method exists, a read may return tail cache memory instead of a copy. Do not modify that memory, and call
+   * `release` once when done with it.
+   */
   addLoan?(release: () => void): void
 }
 
@@ -85,26 +106,32 @@ export interface ReadMemory {
  */
 export interface BatchObserver {
   /**
-   * Sets the state at `endOffset` from a snapshot, or to empty for null. Returns false if the snapshot is damaged; then `load` is called
-   * again.
+   * Loads the state at `endOffset` from a snapshot, or resets it to empty if `snapshot` is null. Returns false if the
+   * snapshot is damaged, in which case `load` is called again.
    */
   load(snapshot: Uint8Array | null, endOffset: number): boolean
-  /** Adds a batch that is already in the log. Its header is at `at`. The records are there only if the batch has at most 512 bytes. */
+  /**
+   * Applies a batch that is already in the log. Its header is at `at`. `bytes` includes the records only if the batch
+   * is at most 512 bytes long.
+   */
   replay(bytes: Uint8Array, at: number): void
-  /** Adds a batch that was appended now. */
+  /** Applies a batch that has just been appended. */
   appended(bytes: Uint8Array, at: number): void
   /** The log was truncated to `endOffset`. Returns false if the state cannot be reverted; then `load` and `replay` are called. */
   truncated(endOffset: number): boolean
   snapshot(): Uint8Array
-  /** The part of the state that comes from batches below `offset`, for `load`. A tiered log keeps it when it deletes them. */
+  /**
+   * Encodes the state that comes from batches below `offset`, in the format of `load`. A tiered log stores it before
+   * deleting those batches.
+   */
   snapshotBelow?(offset: number): Uint8Array
-  /** If it is there, the log uses it for the snapshot files instead of `load` and `snapshot`. */
+  /** Support for large states. If present, the log uses it for snapshot files instead of `load` and `snapshot`. */
   readonly large?: LargeState
   /** The first offset of the oldest open transaction; Infinity when there is none. Compaction stops there. */
   readonly firstOpenOffset?: number
   /**
-   * The same, but a transaction whose marker is at or above the high watermark counts as open: a truncation may remove the marker. Compaction
-   * prefers this to `firstOpenOffset`.
+   * Like `firstOpenOffset`, but a transaction counts as open until its marker is below the high watermark, because a
+   * truncation could remove the marker. Compaction uses this method if it exists.
    */
   firstUndecidedOffset?(highWatermark: number): number
   /** Whether the producer's batch at `offset` belongs to an aborted transaction. Without this method compaction keeps all records of transactions. */
@@ -131,18 +158,24 @@ export interface EpochEnd {
 }
 
 /**
- * One partition's log in Kafka's segment files. Batches are stored exactly as they are given. All changes except deletes are done within
- * the call, and are in memory at first; `LogEvents.durable` reports when they are on disk.
+ * One partition's log in Kafka's segment files. Batches are stored exactly as given. All changes except deletions take
+ * effect synchronously, in memory at first. `LogEvents.durable` reports when they are on disk.
  */
 export interface PartitionLog extends CompactedLog {
   readonly topic: string
   readonly topicId: Uuid
-  /** Tells the log of an undeleted topic from those that had its ID before the deletion. It is 0 for other topics. */
+  /**
+   * Distinguishes the log of an undeleted topic from logs that had the same topic ID before the deletion. It is 0 for
+   * other topics.
+   */
   readonly incarnation: number
   readonly partition: number
   /** The first offset that may be read. */
   readonly logStart: number
-  /** While the journal lacks the last `advanceLogStart`, the log start that a crash brings back; else null. A durable report accompanies each change. */
+  /**
+   * The log start that a crash would restore, or null once the last `advanceLogStart` is journaled. `LogEvents.durable`
+   * is called whenever this changes.
+   */
   readonly formerStart?: number | null
   /** The offset after the last batch. */
   readonly endOffset: number
@@ -157,17 +190,20 @@ export interface PartitionLog extends CompactedLog {
   /** The reason if the log is damaged; else null. A quarantined log must not be served or treated as a replica. */
   readonly quarantined: string | null
   /**
-   * A repair has replaced damaged parts of the log by gaps. The log must not be used while another replica may have the records. If it is
-   * used, call `acceptRepair` before.
+   * Whether a repair has replaced damaged parts of the log with gaps. Do not use such a log while another replica may
+   * have the records, and call `acceptRepair` first.
    */
   readonly repaired: boolean
   /** The observer that `LogDirectoryOptions.observe` created for this log; null if there is none. */
   readonly observer: BatchObserver | null
-  /** `inherit` gives an empty log the `snapshotBelow` of its leader. Append nothing until `done` is called, which may be within the call. */
+  /**
+   * `inherit` initializes an empty log's observer from the leader's `snapshotBelow`. Do not append until `done` is
+   * called, which may happen synchronously.
+   */
   readonly snapshots?: { inherit(state: Uint8Array, done: () => void): void } | null
   /**
-   * The last truncation is not on disk yet. Until it is, a crash of the process loses all records that were appended since, also those that
-   * were appended with `writeThrough`. `LogDirectoryOptions.caughtUp` is called afterwards.
+   * Whether the last truncation has yet to reach the disk. Until it does, a process crash loses all records appended
+   * since, even with `writeThrough`. `LogDirectoryOptions.caughtUp` is called once it is on disk.
    */
   readonly truncating: boolean
   readonly inspection: LogInspection
@@ -175,21 +211,26 @@ export interface PartitionLog extends CompactedLog {
 
   /** Sets the topic's settings. Call it before the first append, and when they change. */
   configure(config: LogConfig): void
-  /** Sets the receiver of the log's events. A log that `open` found has none before. */
+  /** Sets the receiver of the log's events. A log returned by `open` has no receiver until this is called. */
   attach(events: LogEvents): void
   /**
-   * Returns how many bytes a writer should append now, if it has batches of `totalBytes` and the first one has
-   * `firstBytes`. The result is at least `firstBytes`, or 0 if the disk does not keep up with this log. After 0,
-   * `LogDirectoryOptions.caughtUp` is called when it is worth asking again. `append` accepts more, at the cost of
-   * memory and of the latency of other logs.
+   * Applies backpressure: returns how many bytes a writer should append now. `firstBytes` is the size of its first
+   * batch, and `totalBytes` the size of all its batches.
+   *
+   * The result is at least `firstBytes`, or 0 if the disk cannot keep up with this log. After 0, wait for
+   * `LogDirectoryOptions.caughtUp` and ask again. `append` does accept more, but that costs memory and slows other
+   * logs.
    */
   admit(firstBytes: number, totalBytes: number): number
   /**
-   * Appends batches whose base offsets and leader epochs are set and continue the log. Begins a new segment if necessary. The first batch
-   * of an empty log may begin below the log start, if it contains it. Either appends all batches, or throws `IoError` and leaves the log
-   * unchanged. `nowMs` is wall time. In `fsync` mode the batches may be only in memory until they are durable. With `writeThrough` they are in
-   * the page cache when this returns, and survive a crash of the process. The log keeps no view of the batches, so the caller may
-   * reuse their memory.
+   * Appends batches, rolling to a new segment if necessary. Their base offsets and leader epochs must be set and must
+   * continue the log. In an empty log, the first batch may begin below the log start if it contains that offset.
+   *
+   * The append is atomic: if it throws `IoError`, the log is unchanged. The caller may reuse the memory of the batches
+   * afterwards. `nowMs` is wall time.
+   *
+   * In `fsync` mode, batches may be only in memory until they are durable. With `writeThrough`, they are in the page
+   * cache on return, and survive a process crash.
    */
   append(batches: readonly Uint8Array[], nowMs: number, writeThrough?: boolean): void
   /** Writes all earlier appends to the page cache, as `writeThrough` does. Throws `IoError`. */
@@ -197,16 +238,19 @@ export interface PartitionLog extends CompactedLog {
   /** Begins a leader epoch at the log's end. A new leader calls this before its first append. */
   beginEpoch(epoch: number): void
   /**
-   * Reads complete batches, beginning with the one that contains `from` (of a gap only the rest from `from` on) and none that begins at or
-   * above `below`. Reads at most `maxBytes`, but always the first batch. Returns the result if the tail cache has it; otherwise returns
-   * null and calls `done` later. May return fewer batches than there are (a read from disk ends with its segment, and after 8 MiB), and
-   * none only at `below` or the log's end. The result is in memory from `memory`, and valid as long as that; without it new memory is
-   * allocated. Fails with ENOENT below the log start.
+   * Reads whole batches, from the one that contains `from` up to the last that begins before `below`. A gap batch is
+   * trimmed to start at `from`. Reads at most `maxBytes`, but always the first batch. Fails with ENOENT below the log
+   * start.
+   *
+   * Returns the result directly if it is in the tail cache. Otherwise returns null and calls `done` later. A disk read
+   * stops at the end of its segment or after 8 MiB. The result is empty only at `below` or at the log end.
+   *
+   * The result is allocated from `memory` and is valid as long as that is. By default, new memory is allocated.
    */
   read(from: number, maxBytes: number, below: number, done: Done<LogSlice>, memory?: ReadMemory): LogSlice | null
   /**
-   * The same for a reader that stores the batches, such as a follower. Checks the CRC of batches from disk. If one is wrong, the log is
-   * quarantined and the read fails.
+   * Like `read`, but checks the CRCs of batches read from disk, for readers that store them, such as followers. A wrong
+   * CRC fails the read and quarantines the log.
    */
   readVerified(from: number, maxBytes: number, below: number, done: Done<LogSlice>): LogSlice | null
   /** Like `readVerified`, but also below the log start, as long as the log has those segments. */
@@ -217,13 +261,17 @@ export interface PartitionLog extends CompactedLog {
    */
   peek(from: number, maxBytes: number, below: number): LogSlice | null
   /**
-   * Removes everything at and above `offset`, and the whole batch that contains it (of a gap only the part from `offset` on). Increases the
-   * generation. The truncation is on disk before the next durable report. Throws `IoError`.
+   * Removes everything at and above `offset`, including the whole batch that contains it. A gap batch is shortened
+   * instead. Increments the generation. The truncation is on disk before the next `LogEvents.durable` call. Throws
+   * `IoError`.
    */
   truncate(offset: number): void
   /** Removes all records and continues at `offset`. A follower does this if its leader's log start is above its own end. */
   truncateFullyAt(offset: number): void
-  /** Moves `logStart` up (DeleteRecords, or the leader's log start). Removes whole segments below it; if they are many, most of them in the background. */
+  /**
+   * Raises `logStart`, for DeleteRecords or to follow the leader. Segments entirely below it are removed, mostly in the
+   * background if there are many.
+   */
   advanceLogStart(offset: number): void
   /** The largest known epoch at or below `epoch`, and its end offset; null if there is none. */
   epochEnd(epoch: number): EpochEnd | null
@@ -231,7 +279,7 @@ export interface PartitionLog extends CompactedLog {
   offsetForTimestamp(timestamp: number, done: Done<TimestampHit | null>): void
   /** The record with the max timestamp, or null for an empty log. */
   maxTimestamp(done: Done<TimestampHit | null>): void
-  /** The log is used from now on, although it was repaired. That is on disk when `done` is called. */
+  /** Puts a repaired log back into service. The decision is on disk when `done` is called. */
   acceptRepair(done: Done<void>): void
   checkpointHighWatermark(offset: number): void
   /**
@@ -244,8 +292,9 @@ export interface PartitionLog extends CompactedLog {
 /** The current internal state of a log, for checks in tests and the simulator. */
 export interface LogInspection {
   /**
-   * Oldest first, at least one. `size` counts bytes of complete batches. The file may be longer for a moment, and the last one lacks the
-   * bytes of `delayed`. `createdMs` of a file that was found is when it was last written before that.
+   * The segments, oldest first. There is at least one. `size` counts the bytes of complete batches: the file may
+   * briefly be longer, and the last file lacks any buffered appends. For a file found at startup, `createdMs` is its
+   * modification time.
    */
   readonly segments: readonly Readonly<{
     baseOffset: number
@@ -303,8 +352,8 @@ export interface LogDirectory {
   /** Creates a log. Its directory and `partition.metadata` are on disk when `done` is called. */
   create(request: CreateLog, done: Done<PartitionLog>): void
   /**
-   * Renames the directory to `<topic>-<partition>.<uuid>-delete`, then removes it after the `fileDeleteDelayMs` that the log was configured
-   * with.
+   * Renames the log's directory to `<topic>-<partition>.<uuid>-delete`, and removes it after the log's
+   * `fileDeleteDelayMs`.
    */
   delete(log: PartitionLog): void
   /** Begins to copy a log of another directory into this one. */
@@ -320,7 +369,7 @@ export interface LogDirectory {
    */
   compact(settings: CompactionSettings): void
   readonly compaction: CompactionCounts
-  /** The writes of the journal since the directory was opened; null without a journal. */
+  /** The number of journal writes since the directory was opened, or null without a journal. */
   readonly journalWrites: number | null
   /** The durations of the journal's writes, and of the syncs of large appends. */
   readonly fsyncs: Histogram
@@ -336,15 +385,18 @@ export interface LogDirectory {
   /** The disk has less free space than the reserve, or a write failed for lack of space. Appends are rejected until space is free again. */
   readonly full: boolean
   /**
-   * A disk call has not completed within `stallTimeoutMs`. Until it has, anything that needs a synchronous call fails with EAGAIN, and `open` and `close`
-   * eventually time out.
+   * Whether a disk call has exceeded `stallTimeoutMs`. Until it completes, anything that needs a synchronous call fails
+   * with EAGAIN, and `open` and `close` eventually time out.
    */
   readonly stalled: boolean
-  /** The disk for other files in this directory. Its calls affect `stalled`, and fail when `open` or `close` times out. */
+  /**
+   * The disk to use for other files in this directory. A hanging call on it sets `stalled`, and its calls fail when
+   * `open` or `close` times out.
+   */
   readonly disk: Disk
   /**
-   * The disk cannot keep up: too many appends wait in memory for the journal, or a sync of appends takes very long.
-   * More are accepted, but a writer that does not use `PartitionLog.admit` should wait.
+   * Whether the disk cannot keep up: too many appends are queued for the journal, or a sync of appends is very slow.
+   * Appends are still accepted, but a writer that does not use `PartitionLog.admit` should wait.
    */
   readonly overloaded: boolean
 }
@@ -361,8 +413,12 @@ export interface CreateLog {
 }
 
 /**
- * `fsync`: records are durable after a synchronous write to the directory's journal, for large appends with a sync of their segment before it. `pagecache`: a segment is synced in the background
- * once it gets no more appends, and all segments at a clean shutdown.
+ * How records reach the disk.
+ *
+ * - `fsync`: records are durable after a synchronous write to the directory's journal. Large appends are synced in
+ *   their segment first.
+ * - `pagecache`: a segment is synced in the background once it is sealed, and all segments are synced at a clean
+ *   shutdown.
  */
 export type FlushMode = 'fsync' | 'pagecache'
 
@@ -370,30 +426,36 @@ export interface LogDirectoryOptions {
   readonly path: string
   readonly directoryId: Uuid
   readonly flushMode: FlushMode
-  /** Appends are rejected while less than this is free. A part of it is reserved in a file, in case other processes fill the disk. */
+  /**
+   * The minimum free space, below which appends are rejected. Part of it is held in a reserve file, in case other
+   * processes fill the disk.
+   */
   readonly reserveBytes: number
-  /** How long the disk may take for a call that clients wait for, before it is considered stalled. No limit unless given. */
+  /** How long a foreground disk call may take before the disk counts as stalled. There is no limit by default. */
   readonly stallTimeoutMs?: number
   /** Called when `full` or `stalled` has changed. */
   readonly availabilityChanged?: () => void
   /** Called when a log may `admit` appends again, or is no longer `truncating`. */
   readonly caughtUp?: () => void
-  /** Memory for copies of recent appends, from which the tail is read. 32 MiB unless given. */
+  /** The size of the cache that serves reads of recent appends. Defaults to 32 MiB. */
   readonly tailCacheBytes?: number
-  /** Memory for the indexes of older segments that reads need. 16 MiB unless given. */
+  /** The size of the cache for the indexes of older segments. Defaults to 16 MiB. */
   readonly indexCacheBytes?: number
-  /** Segment files held open at once. 1,024 unless given. */
+  /** The maximum number of open segment files. Defaults to 1,024. */
   readonly maxOpenFiles?: number
-  /** In `pagecache` mode, the max time before data is synced. No limit unless given. */
+  /** In `pagecache` mode, the maximum time before data is synced. There is no limit by default. */
   readonly backgroundFlushMs?: number
   /**
-   * In `fsync` mode, the max bytes of one log that only the journal has before they are written to the segment. 256 KiB unless given; 0
-   * writes at once.
+   * In `fsync` mode, how many journaled bytes a log may buffer before writing them to its segment. Defaults to 256 KiB,
+   * and 0 disables buffering.
    */
   readonly delayedBytes?: number
-  /** Size of a journal file. 32 MiB unless given. */
+  /** The size of a journal file. Defaults to 32 MiB. */
   readonly journalFileBytes?: number
-  /** Called after all durable reports of one write or sync, in the same turn, so that one acknowledgement can cover all of them. */
+  /**
+   * Called after all `LogEvents.durable` calls for one write or sync, in the same turn, so that one acknowledgement can
+   * cover them all.
+   */
   readonly roundEnded?: () => void
   /** Creates the observer of a log's batches. Called once for each log. */
   readonly observe?: () => BatchObserver
@@ -401,7 +463,7 @@ export interface LogDirectoryOptions {
   readonly known?: (topicId: Uuid, partition: number) => boolean
 }
 
-/** An offset in the log of the leader of `epoch`. It covers no records of later epochs. */
+/** An offset in the log as written by the leader of `epoch`. A mark covers no records of later epochs. */
 export interface Mark {
   readonly epoch: number
   readonly endOffset: number
@@ -417,26 +479,32 @@ export interface StoredMarks {
 export interface CompactedLog {
   /** Below this offset the log may lack tombstones and transaction markers; 0 if it lacks none. */
   readonly purgedEnd: number
-  /** Records were removed only in favor of later ones below this mark. Without all of those, the log may lack the latest value of a key. */
+  /**
+   * Every record that compaction removed was superseded by one below this mark. If the log loses records below the
+   * mark, it may lack the latest value of a key.
+   */
   readonly compactionMark: Mark
   /**
-   * A follower adopts the `purgedEnd` of its leader, with the leader's epoch. Append nothing until `done` is called, which may be within
-   * the call.
+   * Makes a follower adopt its leader's `purgedEnd`, with the leader's epoch. Do not append until `done` is called,
+   * which may happen synchronously.
    */
   adoptPurge(mark: Mark, done: Done<void>): void
-  /** Replaces the `compactionMark` of a follower. Append nothing until `done` is called, which is never within the call. */
+  /** Replaces a follower's `compactionMark`. Do not append until `done` is called, which is always asynchronous. */
   adoptCompaction(mark: Mark, done: Done<void>): void
 }
 
-/** How a log stores the state of an observer that can be too large for one turn of the event loop, or to be written whole each time. */
+/**
+ * Snapshot support for an observer state that is too large to encode in one event loop turn, or to write in full each
+ * time.
+ */
 export interface LargeState {
-  /** A full snapshot has at least this size, and not many times more. */
+  /** A lower bound for the size of a full snapshot, accurate within a small factor. */
   readonly minSnapshotBytes: number
   /** Whether an increment can follow the snapshot that was taken at `offset`. */
   knowsChangesSince(offset: number): boolean
   /**
-   * Encodes the state as it is at the first step: all of it, or an increment with the changes since the snapshot at `since`. The log appends between
-   * the steps, and aborts them with `return` before a truncation.
+   * Encodes the state as of the first step, either in full or as the changes since the snapshot at `since`. The log may
+   * append between steps. Before a truncation, it aborts the generator with `return`.
    */
   snapshotInSteps(since: number | null): Steps<Uint8Array[]>
   /** Like `load`. An increment is added to the snapshots that were loaded before it. */
@@ -451,22 +519,27 @@ export interface RetentionLimits {
 
 /** The local retention of a log whose older records are in a remote tier. */
 export interface LocalRetention extends RetentionLimits {
-  /** Only sealed segments are uploaded, so a leader rolls the active one at this age, also if it is idle. */
+  /**
+   * The age at which a leader rolls the active segment even if it is idle, because only sealed segments are uploaded.
+   */
   readonly rollMs: number
-  /** Every replica rolls a segment that has records to delete, but not below this age, which prevents a flood of tiny segments. */
+  /**
+   * The minimum age at which a replica rolls a segment in order to delete its records. It prevents a flood of tiny
+   * segments.
+   */
   readonly minRollMs: number
 }
 
 export interface RetentionOptions {
   /** Corrects a timestamp that was taken while the wall clock was wrong. */
   readonly correctTimestamp?: ((timestampMs: number) => number) | undefined
-  /** Whether the replica leads. Others keep what their leader has. Default true. */
+  /** Whether this replica is the leader. Followers keep whatever their leader keeps. Defaults to true. */
   readonly isLeader?: boolean
   /** A tiered log keeps all records from this offset on. Default 0. */
   readonly deletableEnd?: number
   /**
-   * With this function the call returns quickly. If it leaves work, `again` is called in a later turn, and should repeat the call. Without
-   * it the call reads the age of all expired segments itself.
+   * Makes the retention check return quickly. If work remains, `again` is called in a later turn and should repeat the
+   * check. Without it, the check reads the ages of all expired segments synchronously.
    */
   readonly again?: () => void
 }
@@ -475,7 +548,10 @@ export interface RetentionOptions {
 export interface RetentionQuery {
   /** Where the oldest segment file begins. A crash can lower the log start, but not below this offset. */
   readonly storedStart: number
-  /** Where the log would start if these limits applied to its sealed segments. It returns quickly, so a later call may find more. */
+  /**
+   * Returns where the log would start if these limits applied to its sealed segments. It does only a bounded amount of
+   * work, so a later call may return a higher offset.
+   */
   expiredEnd(
     limits: RetentionLimits & Pick<RetentionOptions, 'correctTimestamp'>,
     highWatermark: number,
@@ -485,19 +561,22 @@ export interface RetentionQuery {
 
 /** Limits for the compaction of a directory's logs. */
 export interface CompactionSettings {
-  /** Reads and writes together; infinity for no limit. */
+  /** The rate limit for reads and writes combined, or Infinity for no limit. */
   readonly bytesPerSecond: number
   /** Memory for the keys of the log that is being compacted. */
   readonly keyMapBytes: number
-  /** The time that decides whether records and tombstones are old enough; without it the wall clock does. */
+  /** The clock that decides whether records and tombstones are old enough. Defaults to the wall clock. */
   readonly nowMs?: () => number
-  /** What is known about the error of `nowMs`; without it there is none. */
+  /** Reports how far `nowMs` can be trusted. By default, it is assumed to be correct. */
   readonly tombstoneClock?: () => TombstoneClock
 }
 
 /** Keeps a wrong clock from shortening `delete.retention.ms`. */
 export interface TombstoneClock {
-  /** A delete horizon is permanent, so it is set only while the time is certain. */
+  /**
+   * Whether the current time is known to be correct. A delete horizon is permanent, so it is set only while this is
+   * true.
+   */
   readonly isCertain: boolean
   /** Corrects a timestamp that was taken while the wall clock was wrong. */
   readonly correctTimestamp: (timestampMs: number) => number
@@ -513,13 +592,16 @@ export interface CopyOptions {
 export interface LogCopy<Log> {
   /** The bytes of records that are still to be copied. */
   readonly missingBytes: number
-  /** Copies and syncs what the source has now. It may be called again after success, and after a shortage other than ENOSPC. */
+  /**
+   * Copies and syncs the source's current content. It may be called again after success, or after any resource shortage
+   * except ENOSPC.
+   */
   catchUp(done: Done<void>): void
   /**
    * Copies the rest after a successful `catchUp`; the source must get no more changes. The result is a log of the target directory that
    * equals the source and survives a power failure.
    */
   finish(highWatermark: number, done: Done<Log>): void
-  /** Stops copying, and removes the files unless they have become a log. */
+  /** Stops copying. Removes the copied files, unless `finish` has turned them into a log. */
   close(): void
 }

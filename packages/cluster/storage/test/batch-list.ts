@@ -15,7 +15,7 @@ export class BatchList implements BatchObserver {
   /** Number of replayed batches, and of loaded snapshots. */
   replayed = 0
   loaded = 0
-  /** Whether the next truncation can be applied to the list. */
+  /** Whether the observer can undo the next truncation itself, without a replay. */
   canUndo: () => boolean
 
   constructor(canUndo: () => boolean = () => true) {
@@ -64,7 +64,7 @@ export class BatchList implements BatchObserver {
   }
 }
 
-/** A list that is stored like a large state: in increments, and in several turns. */
+/** A `BatchList` that is snapshotted like a large state: incrementally, over several event loop turns. */
 export class LargeBatchList extends BatchList implements LargeState {
   readonly large = this
 
@@ -106,7 +106,7 @@ function encode(entries: readonly Entry[]): Uint8Array {
   return new TextEncoder().encode(`${crc32c(new TextEncoder().encode(content))}|${content}`)
 }
 
-/** The correct list for a log with these batches. */
+/** Returns the entries that a `BatchList` should have for these batches. */
 export function listOf(batches: readonly Uint8Array[]): Entry[] {
   return batches.map((batch) => ({ base: baseOffset(batch, 0), end: nextOffset(batch, 0), crc: storedCrc(batch, 0) }))
 }

@@ -25,7 +25,7 @@ export class Node {
     return this.volatile.subarray(0, this.size)
   }
 
-  /** Like Linux after a failed sync, it keeps the unsynced appends readable, but no later sync writes them. */
+  /** Emulates Linux after a failed sync: unsynced appends stay readable, but no later sync writes them. */
   dropDirtyPages(): void {
     this.#dropped = { from: this.durable.length, to: this.size }
   }
@@ -37,7 +37,7 @@ export class Node {
     return from < to ? content.fill(0, from, to) : content
   }
 
-  /** Durable at once. */
+  /** Overwrites bytes and makes them durable immediately. */
   overwrite(at: number, bytes: Uint8Array): void {
     const end = at + bytes.length
     if (end > this.size) this.resize(end)
@@ -59,7 +59,7 @@ export class Node {
   }
 }
 
-/** A synchronous write under way. Any of its sectors may be on disk. */
+/** A synchronous write in progress. A crash may leave any subset of its sectors on disk. */
 interface DurableWrite {
   readonly node: Node
   readonly at: number
@@ -71,14 +71,14 @@ function land({ node, at, parts }: DurableWrite, random: TestRandom): void {
   const sector = random.chance(50) ? SECTOR : PAGE
   const percent = [0, 30, 70, 100][random.below(4)] as number
   for (let from = 0; from < bytes.length;) {
-    // Sectors lie at multiples of their size in the file, wherever the write began.
+    // Sector boundaries are aligned to the file, not to the start of the write.
     const to = Math.min(bytes.length, from + sector - ((at + from) % sector))
     if (random.chance(percent)) node.overwrite(at + from, bytes.subarray(from, to))
     from = to
   }
 }
 
-/** A change of a name. It is atomic, and can be lost until the folder is synced. */
+/** A change to a directory entry. It is atomic, but can be lost until the directory is synced. */
 type NameChange =
   | { readonly kind: 'link'; readonly path: string; readonly node: Node | 'folder' }
   | { readonly kind: 'unlink'; readonly path: string }
@@ -95,7 +95,10 @@ type Tree = Map<string, Node | 'folder'>
 export class CrashDisk implements Disk {
   /** Called with each operation and its path. Returns an error code to make it fail. */
   fault: (operation: string, path: string) => IoErrorCode | undefined = () => undefined
-  /** Called with each operation and its path. If it returns true, the call does not end before `resume`. A synchronous one throws. */
+  /**
+   * Called with each operation and its path. If it returns true, an asynchronous call hangs until `resume`, and a
+   * synchronous call throws.
+   */
   hangs: (operation: string, path: string) => boolean = () => false
   readonly hanging: (() => void)[] = []
   /** As on Windows, an open file cannot be replaced, and its folder cannot be renamed. */
@@ -105,7 +108,7 @@ export class CrashDisk implements Disk {
   opened = 0
   reads = 0
   syncs = 0
-  /** Durable writes that ended, and those under way. */
+  /** The number of completed durable writes. */
   writes = 0
   readonly underWay = new Set<DurableWrite>()
   private world: SimWorld | null = null
@@ -161,7 +164,7 @@ export class CrashDisk implements Disk {
       }
   }
 
-  /** The process died and the machine did not. Only writes under way may be missing. */
+  /** Simulates a process crash without a power loss. Only writes in progress can be lost. */
   killProcess(random: TestRandom): void {
     for (const write of this.underWay) if (random.chance(50)) land(write, random)
     this.underWay.clear()
@@ -451,7 +454,7 @@ class SimFile implements File {
         throw error
       }
       this.disk.writes++
-      // Read the parts only now, to find code that changes them during the write.
+      // Read the buffers only when the write completes, to catch code that modifies them while it is in flight.
       this.node.overwrite(at, Buffer.concat(parts))
     })
   }

@@ -52,7 +52,10 @@ beforeEach(() => {
   return () => limits[Symbol.dispose]()
 })
 
-/** Two logs get mostly large appends in the same turns while checkpoints run. The first one is changed halfway. */
+/**
+ * Two logs receive mostly large appends in the same turns while checkpoints run. Halfway through, `change` is applied
+ * to the first log.
+ */
 function appends({ world, directory }: Opened, change: (log: PartitionLog) => void): Workload {
   const config = { ...SMALL, segmentBytes: 1 << 20 }
   const request = { topic: 'topic', topicId: TOPIC_ID, config, startOffset: 0, events: new Reports() }
@@ -89,7 +92,10 @@ function appends({ world, directory }: Opened, change: (log: PartitionLog) => vo
   }
 }
 
-/** The first group of segments fits on the disk only singly, and the second one is merged after it was measured. */
+/**
+ * A compaction with little free space. The first group's segments fit only one at a time, and the second group is
+ * merged after a dry run.
+ */
 function compaction(opened: Opened): Workload {
   const { world, directory } = opened
   const { disk } = world

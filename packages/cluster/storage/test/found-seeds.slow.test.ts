@@ -1,19 +1,24 @@
 import { expect, it } from 'vitest'
 import { Scenario } from './scenario.ts'
 
-/** No smaller test shows these faults. Other random numbers or delays, in `sim-world.ts` or `crash-disk.ts`, would make these seeds prove nothing. */
+/**
+ * Seeds that reproduce bugs that no smaller test covers. They stop doing so if the random numbers or delays in
+ * `sim-world.ts` or `crash-disk.ts` change.
+ */
 const FOUND = [
-  // A start removed outdated producer snapshots, and a power cut brought them back.
+  // Startup removes outdated producer snapshots, and a power loss brings them back.
   804_232_595,
-  // A shortage interrupted a truncation, and the index of a segment that was dropped meanwhile kept its entries.
+  // A resource shortage interrupts a truncation, and a segment that is dropped meanwhile keeps stale index entries.
   1_737_992_393,
-  // A recovery was interrupted between the syncs of a cut log and of its time index.
+  // Recovery is interrupted after syncing a truncated log file, but before syncing its time index.
   159_338_522,
-  // A truncation was carried out while dropped segments were about to go, and the names of those that replaced them were not on disk.
+  // A truncation is applied just before dropped segments are removed, while the names of their replacements are not on
+  // disk yet.
   596_662_804,
-  // Retention on a full disk removed segments that were not synced, and the records behind them counted as durable.
+  // Retention on a full disk removes unsynced segments, and the records after them wrongly count as durable.
   1_271_609_901,
-  // A full disk interrupted the writing of a rebuilt index, and the next attempt to open the log took the empty file for complete.
+  // A full disk interrupts the write of a rebuilt index, and the next attempt to open the log mistakes the empty file
+  // for a complete index.
   1_443_221_547,
 ]
 

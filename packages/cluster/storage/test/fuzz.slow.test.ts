@@ -82,7 +82,7 @@ describe('files that were changed at random', () => {
     const node = disk.file(path)
     const at = node.content.readInt32BE(8) + 12
     node.resize(64 << 20)
-    // The second batch has a length of 64 MiB, the rest of the file.
+    // Make the second batch claim the whole rest of the 64 MiB file as its length.
     node.content.writeInt32BE((64 << 20) - at - 12, at + 8)
     const before = process.memoryUsage().arrayBuffers
     const { found } = openDirectory(new SimWorld(2, disk))
@@ -106,7 +106,7 @@ describe('files that were changed at random', () => {
       disk.loseUnsynced()
       const files = disk.paths().filter((path) => path.includes('/journal-'))
       const node = disk.file(files[random.below(files.length)]!)
-      // Groups of one small batch take the first bytes of their 4 KiB.
+      // Aim at the start of a 4 KiB block, because a journal group with one small batch uses only those bytes.
       const at = 4096 * random.below(Math.ceil(node.size / 4096)) + random.below(Math.min(node.size, 420))
       if (random.chance(20)) node.resize(node.size + random.below(9000))
       else node.content.fill(random.below(256), at, Math.min(node.size, at + 1 + random.below(64)))

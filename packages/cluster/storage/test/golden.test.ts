@@ -7,8 +7,9 @@ import { DEFAULT_LOG_CONFIG, type PartitionLog, type TimestampHit } from '../src
 import { openDirectory, readAll, Reports } from './log-fixture.ts'
 import { SimWorld } from './sim-world.ts'
 
-// A log directory that Apache Kafka 4.3.1 left after a clean stop: four segments, two leader epochs, batches of every codec by two
-// producers; and what kcat read from it: offset, timestamp, key, value, headers.
+// A log directory that Apache Kafka 4.3.1 left after a clean shutdown. It has four segments, two leader epochs, and
+// batches of every codec from two producers. The `.tsv` file has what kcat read from it: offset, timestamp, key, value
+// and headers.
 const golden = join(import.meta.dirname, 'golden', 'kafka-4.3')
 const printed = readFileSync(`${golden}.tsv`, 'utf8').replace(/\n$/, '').split('\n')
 const CONFIG = { ...DEFAULT_LOG_CONFIG, indexIntervalBytes: 200 }

@@ -2,7 +2,9 @@ import { overrideLimits } from '@millrace/base'
 import type { LogConfig } from '../src/index.ts'
 import { Scenario } from './scenario.ts'
 
-/** An append of a life has up to four batches of about 500 bytes. With these limits some are large and some are small. */
+/**
+ * Sets limits under which a scenario's appends (up to four batches of about 500 bytes) are a mix of large and small.
+ */
 export function largeAppendsFor(seed: number): Disposable {
   return overrideLimits({
     largeAppendBytes: [1, 700, 1200, 1200, 2000][seed % 5]!,
@@ -12,13 +14,13 @@ export function largeAppendsFor(seed: number): Disposable {
   })
 }
 
-/** A life with a journal in which many appends are synced in their segments, and in which syncs and writes of the journal hang. */
+/** A scenario in fsync mode in which many appends bypass the journal, and syncs and journal writes sometimes hang. */
 export class LargeAppendsScenario extends Scenario {
   protected override drawMode(): 'fsync' {
     return 'fsync'
   }
 
-  /** After a new segment the appends go to the journal for a while. */
+  /** Often uses larger segments, because appends fall back to the journal for a while after each roll. */
   protected override drawConfig(): LogConfig {
     const config = super.drawConfig()
     return this.random.chance(60) ? { ...config, segmentBytes: 12_000 } : config
@@ -40,7 +42,7 @@ export class LargeAppendsScenario extends Scenario {
     this.opened.world.run(this.random.below(1500))
   }
 
-  /** Large appends skip the journal only once it has no truncation of the log. */
+  /** Runs a checkpoint, because large appends bypass the journal only once it holds no truncation of the log. */
   private checkpointAndWait(): void {
     this.checkpointJournal()
     this.opened.world.run(30_000)
@@ -56,7 +58,10 @@ export class LargeAppendsScenario extends Scenario {
     if (this.random.chance(60)) this.crash()
   }
 
-  /** After a restart a follower gets batches of epochs that it had before. A start cannot tell them from the removed ones. */
+  /**
+   * Restarts the log and appends batches of an epoch that it had before, as a follower does. Startup cannot tell these
+   * from the removed batches.
+   */
   private copyAgain(): void {
     this.copiedEpoch = this.epoch--
     this.restart()

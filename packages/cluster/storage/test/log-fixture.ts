@@ -21,7 +21,7 @@ export const SMALL: LogConfig = {
   fileDeleteDelayMs: 1000,
 }
 
-/** For odd seeds of a random test: background work pauses after very few steps, so that anything can happen between them. */
+/** For odd seeds, makes background work yield after very few steps, so that other events interleave with it. */
 export function shortTurnsFor(seed: number): Disposable {
   const few = 1 + (seed % 3)
   return overrideLimits(seed % 2 === 0 ? {} : { backgroundSteps: few, removedSegments: few, removedDirectoryFiles: 0 })
@@ -113,7 +113,7 @@ export function createLog(
   return { log: world.awaitCall<PartitionLog>((done) => directory.create(request, done)), reports }
 }
 
-/** Reads from a log, and waits for the answer if necessary. */
+/** Reads from a log, running the simulation until the read completes. */
 export function readLog(
   world: SimWorld,
   log: PartitionLog,
@@ -129,7 +129,7 @@ export function readLog(
   return slice
 }
 
-/** All batches of a log from an offset on, read in pieces. */
+/** Reads all batches from an offset on, using several reads. */
 // oxlint-disable-next-line max-params -- a log and two options that few tests need.
 export function readAll(world: SimWorld, log: PartitionLog, maxBytes = 1500, first = log.logStart): Uint8Array[] {
   const batches: Uint8Array[] = []

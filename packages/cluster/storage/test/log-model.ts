@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { baseOffset, leaderEpoch, nextOffset } from '@millrace/records'
 
-/** What a log had between two changes that removed records. */
+/** The content of a log between two changes that removed records. */
 interface State {
   readonly batches: readonly Uint8Array[]
   readonly logStart: number
@@ -15,14 +15,14 @@ export interface Content {
 }
 
 /**
- * A model of a log: its batches, what of them is promised to survive a crash, and the states to which a crash may return. A crash may bring a
- * former state back until the log reports something durable again, but it never mixes two states.
+ * A model of a log: its batches, which of them must survive a crash, and the earlier states that a crash may restore.
+ * An earlier state can come back until the log's next durable report, but two states must never mix.
  */
 export class LogModel {
-  /** All batches since the log began, also those that are deleted by now. */
+  /** All batches since the log began, including deleted ones. */
   batches: Uint8Array[] = []
   logStart: number
-  /** The log begins here, and had no earlier records. */
+  /** The first offset that the log ever had. */
   private first: number
   highWatermark: number
   /** Records below this offset are durable. */
@@ -62,19 +62,20 @@ export class LogModel {
     this.highWatermark = Math.min(this.highWatermark, this.endOffset)
   }
 
-  /** The log has no records, and goes on at `offset`. */
+  /** Empties the log, which continues at `offset`. */
   restart(offset: number): void {
     this.remember()
     this.batches = []
     this.first = offset
     this.logStart = offset
     this.highWatermark = offset
-    // Until the restart is durable, a crash may bring all old records back, and they can end below.
+    // Nothing is guaranteed until the restart is durable: a crash may restore the old log, which can end below
+    // `offset`.
     this.durableOffset = 0
     this.written = offset
   }
 
-  /** Everything below `end` is durable, and so are all truncations. */
+  /** Records that everything below `end` is durable, including all truncations. */
   durable(end: number): void {
     this.former = []
     this.durableOffset = Math.max(this.durableOffset, end)
@@ -84,7 +85,7 @@ export class LogModel {
     this.former.push({ batches: this.batches, logStart: this.logStart })
   }
 
-  /** Checks what a crash has left, and goes on from there. */
+  /** Checks the content that survived a crash, and adopts it as the model's state. */
   recover(content: Content): void {
     const { batches, logStart, endOffset } = content
     assert.ok(
@@ -111,7 +112,7 @@ export class LogModel {
   }
 }
 
-/** Batches follow each other without a hole, from the log start to the end, and epochs never fall. */
+/** Asserts that the batches are contiguous from the log start to the end, and that their epochs never decrease. */
 function checkOrder({ batches, logStart, endOffset }: Content): void {
   let next = batches[0] === undefined ? endOffset : baseOffset(batches[0], 0)
   let epoch = -1

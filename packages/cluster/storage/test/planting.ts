@@ -1,4 +1,4 @@
-// Replaces methods of classes by wrong ones, to see whether a random test finds that.
+// Replaces class methods with buggy versions, to check that a random test detects the bug.
 type Method = (this: never, ...args: never[]) => unknown
 
 /** `Name` if `T` has such a member. Unlike `keyof`, an indexed access also finds private ones. */
@@ -11,7 +11,7 @@ export function restore(): void {
   for (const one of undo.splice(0)) one()
 }
 
-/** Makes a getter return always the same. */
+/** Makes a getter always return the given value. */
 export function plantValue<T extends object, Name extends string>(
   owner: { prototype: T },
   name: Name & NoInfer<Member<T, Name>>,

@@ -1,4 +1,5 @@
-// Runs random lives of a log until one violates an invariant: `node packages/cluster/storage/test/run-scenarios.ts --seconds 600`, or `--seed 42` for one seed.
+// Runs random log scenarios until one violates an invariant: `node packages/cluster/storage/test/run-scenarios.ts
+// --seconds 600`, or `--seed 42` for one seed.
 import { parseArgs } from 'node:util'
 import { overrideLimits } from '@millrace/base'
 import { LargeBatchList, MANY_SNAPSHOTS } from './batch-list.ts'
@@ -40,7 +41,7 @@ function parameters(): { readonly seconds: number; readonly first: number } {
   }
 }
 
-/** Each runs one life, and adds what happens to the story. */
+/** The kinds of scenarios. Each function runs one seed, and appends its operations to `trace`. */
 const KINDS: Readonly<Record<string, (seed: number, trace: string[]) => void>> = {
   'a log': (seed, trace) => new Scenario(seed, trace).run(STEPS),
   'a log with a large state': (seed, trace) => {

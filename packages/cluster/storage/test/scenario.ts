@@ -32,7 +32,7 @@ const SETTINGS = {
   retentionBytes: [0, -1, 6000],
 } as const
 
-/** What the disk refuses during a shortage: the error, the operations, and the files. */
+/** The simulated resource shortages: the error code, and the operations and files that fail with it. */
 const SHORTAGES: readonly (readonly [IoErrorCode, RegExp, RegExp])[] = [
   ['ENOSPC', /append|write/, /./],
   ['ENOSPC', /write/, /journal/],
@@ -52,12 +52,12 @@ interface Journaled {
 }
 
 /**
- * Runs random operations on one log: appends, truncations, restarts, retention, checkpoints, shortages, clean stops, and crashes, also during a
- * start. The settings change, too.
+ * Runs random operations on one log: appends, truncations, restarts, retention, checkpoints, setting changes, resource
+ * shortages, clean shutdowns, and crashes (including crashes during startup).
  */
 export class Scenario {
   readonly random: TestRandom
-  /** What was done, for a report. */
+  /** The operations so far, for the failure report. */
   readonly trace: string[]
   model = new LogModel(0)
   opened: Opened
@@ -66,10 +66,10 @@ export class Scenario {
   crashes = 0
   private config: LogConfig = SMALL
   protected epoch = 0
-  /** Batches up to this epoch are those of a follower, which writes none at once. */
+  /** Batches up to this epoch are appended as by a follower, which never uses `writeThrough`. */
   protected copiedEpoch = -1
   protected lacking = false
-  /** There was a shortage since the last start. */
+  /** Whether a resource shortage has occurred since the last startup. */
   private lacked = false
   private mode: FlushMode
   private readonly seed: number
@@ -93,7 +93,7 @@ export class Scenario {
     return this.seed % 3 === 0 ? 'pagecache' : 'fsync'
   }
 
-  /** Small journal files, so that each is reused many times. */
+  /** The directory options. Journal files are small, so that each is reused many times. */
   private options(): Partial<LogDirectoryOptions> {
     return {
       flushMode: this.mode,
@@ -105,7 +105,7 @@ export class Scenario {
     }
   }
 
-  /** Most settings have their usual value. */
+  /** Draws random settings, most of them at their typical value. */
   protected drawConfig(): LogConfig {
     const drawn = Object.entries(SETTINGS).map(([name, [smallest, largest, usual]]) => {
       const dice = this.random.below(10)
@@ -141,7 +141,7 @@ export class Scenario {
     this.trace.push(`  ${what}`)
   }
 
-  /** Makes a change. During a shortage it may be refused; then nothing has changed. */
+  /** Attempts a change. It may be rejected during a resource shortage, but must then leave the log unchanged. */
   private tried(run: () => void): boolean {
     const before = [this.log.endOffset, this.log.sizeBytes, this.log.lastEpoch]
     try {
@@ -158,7 +158,7 @@ export class Scenario {
   /** Checks that the observer has the same batches as the log. */
   private checkObserver(): void {
     const { entries } = this.log.observer as BatchList
-    // After a truncation during a shortage the observer is updated later.
+    // Skip the check while a resource shortage delays the observer's rebuild after a truncation.
     if (this.lacked && Reflect.get(Reflect.get(this.log, 'snapshots') as object, 'outdated') === true) return
     assert.deepEqual(
       entries.filter(({ end }) => end > this.log.logStart),
@@ -192,7 +192,7 @@ export class Scenario {
     if (!this.tried(() => this.log.append(lent, nowMs, writeThrough))) return
     for (const batch of lent) batch.fill(0xdd)
     if (this.log.inspection.segments.length > count) this.checkRoll({ base, size }, batches)
-    // Then the log begins anew there, and former reports say nothing about that.
+    // A batch that begins below the log start restarts the log, which invalidates earlier durable reports.
     if (before > 0) {
       this.model.restart(this.log.logStart)
       this.reports.generation = -1
@@ -203,24 +203,24 @@ export class Scenario {
   }
 
   /**
-   * The first batch of a follower may begin below the log start, if the leader's log starts in the middle of it. In page-cache mode a power cut right after
-   * that counts as damage, as after a restart.
+   * Draws how far below the log start the next batch begins. A follower gets such a batch if its leader's log starts in
+   * the middle of it. In page-cache mode, a power loss right afterwards counts as damage, as after a restart.
    */
   private partBelowStart(): number {
     const { mode, log, random } = this
     if (mode === 'pagecache' || log.sizeBytes > 0 || log.logStart !== log.endOffset || random.chance(50)) return 0
-    // As after a restart: only batches of a later epoch are written at once.
+    // Start a new epoch, as after a restart, because only batches of a later epoch use `writeThrough`.
     this.epoch++
     return Math.min(log.logStart, random.below(4))
   }
 
-  /** A segment ends only when it is full or too old. */
+  /** Asserts that a segment was rolled only because it was full or too old. */
   private checkRoll(active: { base: number; size: number }, appended: readonly Uint8Array[]): void {
     const { segmentBytes, segmentIndexBytes } = this.config
     const bytes = appended.reduce((sum, batch) => sum + batch.length, active.size)
     const inside = this.model.batches.filter((batch) => baseOffset(batch, 0) >= active.base)
     const first = inside[0]
-    // Where the log begins later than the segment, the model does not know the first batch any more.
+    // Skip the age check if the log start is inside the segment, because the model no longer knows its first batch.
     if (bytes > segmentBytes || first === undefined || this.model.logStart > active.base) return
     const ageMs = Math.max(...appended.map((batch) => maxTimestamp(batch, 0))) - maxTimestamp(first, 0)
     assert.ok(
@@ -258,17 +258,17 @@ export class Scenario {
     this.opened.world.run(this.random.below(3000))
   }
 
-  /** Long enough for another attempt after a shortage. */
+  /** Waits a random time, so that operations can be retried after a resource shortage. */
   wait(): void {
     this.opened.world.run(this.random.below(4_000_000))
   }
 
-  /** Long enough for a checkpoint. */
+  /** Waits long enough for a checkpoint. */
   idle(): void {
     this.opened.world.run(61_000_000)
   }
 
-  /** The high watermark never decreases and is never above the durable end. */
+  /** Advances the high watermark, which never decreases or exceeds the durable end. */
   advanceWatermark(): void {
     const uncommitted = this.log.durableEnd - this.model.highWatermark
     if (uncommitted <= 0) return
@@ -277,8 +277,8 @@ export class Scenario {
   }
 
   /**
-   * After an unclean election truncations can be below the high watermark. In page-cache mode a crash right after that looks like damage, and
-   * the replica is copied anew.
+   * Returns the lowest offset to truncate to. An unclean election can truncate below the high watermark. In page-cache
+   * mode, a crash right after that looks like damage, and the replica is copied again.
    */
   private lowestTruncation(): number {
     const { model, mode, log } = this
@@ -287,7 +287,7 @@ export class Scenario {
     return ends.find((end) => end >= Math.max(model.highWatermark, log.logStart)) ?? log.endOffset
   }
 
-  /** Often several truncations in a row. */
+  /** Truncates the log, often several times in a row. */
   truncate(): void {
     do {
       const { logStart, endOffset } = this.log
@@ -297,7 +297,7 @@ export class Scenario {
       this.record(`at ${offset} of ${this.log.endOffset}`)
       if (!this.tried(() => this.log.truncate(offset))) return
       assert.equal(this.log.generation, generation + 1)
-      // Below the log start there is nothing to keep.
+      // A truncation below the log start empties the log.
       if (offset < logStart) this.model.restart(offset)
       else this.model.truncate(offset)
       if (this.model.endOffset < this.model.logStart) this.model.restart(logStart)
@@ -319,7 +319,7 @@ export class Scenario {
     this.opened.directory.checkpoint(() => undefined)
   }
 
-  /** What the journal does by itself when a file is full. */
+  /** Starts a checkpoint, as the journal does when one of its files is full. */
   checkpointJournal(): void {
     ;(this.opened.directory as unknown as Journaled).journal?.checkpoints.due()
   }
@@ -329,7 +329,7 @@ export class Scenario {
     this.log.configure(this.config)
   }
 
-  /** Records above the high watermark must survive, whatever the settings and the disk are like. */
+  /** Applies retention. Records above the high watermark must survive with any settings and disk state. */
   retain(): void {
     this.configure()
     const highWatermark = this.committed()
@@ -344,7 +344,10 @@ export class Scenario {
     this.model.logStart = logStart
   }
 
-  /** The offset up to which records may be deleted. A follower may not have those on disk that its leader has committed. */
+  /**
+   * Draws the offset up to which records may be deleted. It may be the log end, because a follower need not have synced
+   * what its leader has committed.
+   */
   private committed(): number {
     return this.random.chance(50) ? this.model.highWatermark : this.log.endOffset
   }
@@ -365,7 +368,7 @@ export class Scenario {
     assert.equal(Buffer.compare(part, wanted), 0)
   }
 
-  /** Begins a read whose answer comes during later operations. It may fail, but must not have other records. */
+  /** Starts a read that completes during later operations. It may fail, but must not return wrong records. */
   readLate(): void {
     const { log } = this
     const from = log.logStart + this.random.below(Math.max(1, log.endOffset - log.logStart))
@@ -380,14 +383,15 @@ export class Scenario {
   }
 
   /**
-   * The log has nothing of what its leader still has, and goes on elsewhere: above its end, or below. In page-cache mode a power cut right
-   * after that leaves a mixture, which counts as damage: all records are copied from the leader anyway.
+   * Empties the log and restarts it above or below its end, like a follower that shares no records with its leader. In
+   * page-cache mode, a power loss right afterwards can mix old and new files. That counts as damage, which is harmless
+   * because everything is copied from the leader anyway.
    */
   restart(): void {
     const isCached = this.mode === 'pagecache'
     if (isCached && this.lacking) return
     const first = this.log.inspection.segments[0]!.baseOffset
-    // The new segments may get the names of old ones that are just being deleted.
+    // Sometimes delete segments first, so that new segments reuse the names of files that are being deleted.
     if (this.random.chance(50)) this.advanceLogStart()
     const above = this.log.endOffset + this.random.below(100)
     const offset = isCached ? above + 1 : [first, this.random.below(3) * 20, above][this.random.below(3)]!
@@ -397,7 +401,7 @@ export class Scenario {
     this.model.restart(offset)
     if (isCached) this.opened.world.until(() => this.reports.generation === this.log.generation)
     if (this.random.chance(50)) return
-    // After a checkpoint only the segments have these records.
+    // Append and wait for a checkpoint, so that the new records exist only in the segments.
     this.append()
     this.idle()
   }
@@ -409,7 +413,8 @@ export class Scenario {
     const { world, directory } = this.opened
     const dir = '/data/topic-0'
     directory.delete(this.log)
-    // Until its files are closed the name is refused, and a broker tries again.
+    // On Windows, the name is unavailable until the old log's files are closed. Wait for that, where a broker would
+    // retry.
     if (world.disk.openFilesBlockRenames) world.until(() => !world.disk.has(dir), 'the rename of the folder')
     const made = createLog(this.opened, this.config, this.random.below(3) * 50)
     this.log = made.log
@@ -417,7 +422,7 @@ export class Scenario {
     this.model = new LogModel(this.log.logStart)
   }
 
-  /** From now on the disk refuses some operations. */
+  /** Starts a random resource shortage, in which some disk operations fail. */
   lack(): void {
     const [code, operations, files] = SHORTAGES[this.random.below(SHORTAGES.length)]!
     this.record(`${code} ${operations.source} ${files.source}`)
@@ -433,22 +438,23 @@ export class Scenario {
     this.opened.world.disk.resume()
   }
 
-  /** A clean stop, and a start. */
+  /** Shuts down cleanly and starts again. */
   stop(): void {
     this.heal()
     const { disk } = this.opened.world
     this.opened.world.awaitCall<void>((done) => this.opened.directory.close(done))
-    // Dropped segments that lack an index after a shortage stay so.
+    // Ignore dropped segments, whose indexes are not recreated after a resource shortage.
     const complaints = complaintsAbout(disk, '/data/topic-0')
     assert.deepEqual(
       complaints.filter((complaint) => !this.isDropped(`${complaint.slice(0, 20)}.log`)),
       [],
     )
-    // The next start trusts these files, also after a power cut. It checks a log whose size is another one then.
+    // The index files must be synced, because the next startup trusts them even after a power loss. It checks only logs
+    // whose size has changed.
     const files = disk.paths().filter((path) => /topic-0\/\d+\.(index|timeindex)$/.test(path) && !this.isDropped(path))
     const isOnDisk = (path: string): boolean => {
       const { content, durable } = disk.file(path)
-      // The next start adds the last entries of the last segment again.
+      // The last segment's newest entries may be unsynced, because the next startup adds them again.
       const needed = this.nextBase(path) === Infinity ? content.subarray(0, durable.length) : content
       return durable.equals(needed)
     }
@@ -458,12 +464,12 @@ export class Scenario {
     this.reopen(true)
   }
 
-  /** Whether the file belongs to a segment below the log start, which the next start removes. */
+  /** Whether the file belongs to a segment below the log start, which the next startup removes. */
   private isDropped(path: string): boolean {
     return this.nextBase(path) <= this.log.logStart
   }
 
-  /** The base of the segment after that of the file; Infinity for the last one. */
+  /** Returns the base offset of the segment after this file's segment, or Infinity if there is none. */
   private nextBase(path: string): number {
     const baseOf = (one: string): number => Number(/(\d+)\.\w+$/.exec(one)?.[1])
     const bases = this.opened.world.disk
@@ -473,25 +479,28 @@ export class Scenario {
     return Math.min(...bases.filter((base) => base > baseOf(path)))
   }
 
-  /** `closed`: a clean stop has begun, and may have come to its end. */
+  /** Crashes and restarts. `closed` means that a clean shutdown has begun, and may have finished. */
   crash(closed = false): void {
     this.crashes++
     this.notePromises()
     const { disk } = this.opened.world
     const { truncating } = this.log
     this.opened.world.kill()
-    // Kafka's tools must be able to read the files at any time. After a shortage an index may lack its truncation until the next stop.
+    // Kafka's tools must be able to read the files at any time. The exception is after a resource shortage, when an
+    // index may keep truncated entries until the next shutdown.
     if (!this.lacked) assert.deepEqual(complaintsAbout(disk, '/data/topic-0'), [])
     this.heal()
     const powerCut = this.loseSome()
-    // Without a power cut the page cache has everything.
+    // Without a power loss, everything in the page cache survives.
     if (!this.crashRecovering() && !powerCut && !this.lacked)
       if (this.mode === 'pagecache') this.model.durable(this.log.endOffset)
       else if (!truncating) this.model.durableOffset = Math.max(this.model.durableOffset, this.model.written)
     this.reopen(closed && disk.has('/data/.kafka_cleanshutdown'))
   }
 
-  /** An error of the disk takes the directory offline while work is under way. The next start finds the log whole. */
+  /**
+   * Injects a disk error that takes the directory offline during its work. The log must be intact at the next startup.
+   */
   breakDisk(): void {
     if (this.lacking) return
     const work = [this.append, this.truncate, this.advanceLogStart, this.retain, this.checkpoint]
@@ -514,7 +523,7 @@ export class Scenario {
     this.crash(closes)
   }
 
-  /** Returns whether the power was cut. Otherwise only the process died. */
+  /** Simulates a power loss or a process crash at random, and returns true for a power loss. */
   private loseSome(): boolean {
     const { disk } = this.opened.world
     const powerCut = this.random.chance(80)
@@ -523,7 +532,10 @@ export class Scenario {
     return powerCut
   }
 
-  /** Crashes of the machine or the process during a start; possibly several in a row. Returns whether the power was cut. */
+  /**
+   * Sometimes crashes the machine or the process during startup, possibly several times. Returns whether any crash was
+   * a power loss.
+   */
   private crashRecovering(): boolean {
     let powerCut = false
     while (this.random.chance(40)) {
@@ -540,7 +552,10 @@ export class Scenario {
     return new SimWorld(this.seed * 1000 + ++this.incarnation, disk)
   }
 
-  /** Often the first read comes late, after other operations. Then a copy of the disk says what the log has. */
+  /**
+   * Reopens the log. Half of the time its content is read from a copy of the disk, so that the real log's first read
+   * comes after other operations.
+   */
   private reopen(clean: boolean): void {
     const copy = this.random.chance(50) ? this.opened.world.disk.copy() : null
     const content = copy === null ? null : contentOf(this.openNext(this.nextWorld(copy), clean))
@@ -560,7 +575,7 @@ export class Scenario {
     if (content === null) this.checkSearches()
   }
 
-  /** During the start that follows, the system lacks a resource for some seconds. Returns a function that ends that. */
+  /** Simulates a resource shortage for a few seconds during the next startup. Returns a function that ends it. */
   private lackSoon({ disk, timers }: SimWorld): () => void {
     const [code, operations] = this.random.chance(50)
       ? (['EMFILE', /open|syncDir/] as const)
@@ -586,7 +601,7 @@ export class Scenario {
     return opened
   }
 
-  /** Compares the epochs, and searches that use the indexes, with all batches of the log. */
+  /** Checks the leader epochs and the index-based searches against the log's batches. */
   private checkSearches(): void {
     const { log, opened, model } = this
     this.checkEpochs()

@@ -1,5 +1,5 @@
-// A `World` for tests with virtual time, a seeded random generator, and a disk that can lose unsynced data. Callbacks never run within the
-// call.
+// A `World` for tests, with virtual time, seeded randomness, and a disk that can lose unsynced data. Callbacks are
+// never synchronous.
 import type { Clock, Compute, Done, IoError, Random, Timer, World } from '@millrace/base'
 import { inflateBlocking, MemoryLogger } from '@millrace/runtime'
 import { compress } from '@millrace/records'
@@ -116,20 +116,19 @@ export class SimWorld implements World {
     return true
   }
 
-  /** Runs events until the condition holds. */
   until(condition: () => boolean, what = 'the condition'): void {
     for (let steps = 0; !condition(); steps++)
       if (!this.step() || steps > 1_000_000) throw new Error(`${what} never came true`)
   }
 
-  /** Runs all events of this period. */
+  /** Advances virtual time by `us`, running all events that become due. */
   run(us: number): void {
     const end = this.nowUs + us
     while (!this.killed && (this.events.peek()?.atUs ?? Infinity) <= end) this.step()
     this.nowUs = Math.max(this.nowUs, end)
   }
 
-  /** Runs events until the call has answered. Returns its value, or throws its error. */
+  /** Runs events until the call completes. Returns its value, or throws its error. */
   awaitCall<T>(call: (done: Done<T>) => void): T {
     const answer: { error?: IoError | null; value?: T } = {}
     call((error, value) => {

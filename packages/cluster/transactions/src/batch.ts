@@ -2,32 +2,37 @@ import type { ErrorCode } from '@millrace/base'
 
 /** The producer fields of a batch header. The object is not kept, so the caller can reuse it for the next batch. */
 export interface ProducerBatch {
-  /** -1 for a producer that is not idempotent. Its batches are always accepted and not recorded. */
+  /** The producer ID, or -1 for a non-idempotent producer, whose batches are always accepted and not tracked. */
   readonly producerId: number
   readonly producerEpoch: number
-  /** -1 for batches of coordinators: transaction markers, and offsets committed in a transaction. */
+  /**
+   * The first sequence number, or -1 for a coordinator's batch (a transaction marker or a transactional offset commit).
+   */
   readonly baseSequence: number
   /** The number of sequence numbers minus one. It stays the same when compaction removes records. */
   readonly lastOffsetDelta: number
   readonly transactional: boolean
-  /** A marker that ends a transaction. */
+  /** Whether the batch is a marker that ends a transaction. */
   readonly control: boolean
 }
 
 /** A batch in the log. */
 export interface AppendedBatch extends ProducerBatch {
   readonly baseOffset: number
-  /** In milliseconds, as stored in the header. */
+  /** The max timestamp from the batch header, in milliseconds. */
   readonly maxTimestamp: number
   /** The epoch of the coordinator that wrote a marker; -1 in data batches. */
   readonly coordinatorEpoch: number
-  /** Whether it is a marker that aborts a transaction. */
+  /** Whether the batch is an abort marker. */
   readonly aborts: boolean
 }
 
 /**
- * Batches of a coordinator have no sequence numbers. Those of a `transaction` begin with 0 in each transaction, because its producer has a new epoch
- * each time (KIP-890). A `serial` client sends a batch only after the response to the previous one.
+ * The source of a batch, which determines its sequence checks.
+ *
+ * - `serial`: a client that sends a batch only after the response to the previous one.
+ * - `transaction`: a producer with a new epoch per transaction (KIP-890), so each transaction starts at sequence 0.
+ * - `coordinator`: its batches have no sequence numbers.
  */
 export type BatchOrigin = 'client' | 'serial' | 'transaction' | 'coordinator'
 
@@ -36,16 +41,19 @@ export interface MarkerBatch {
   readonly producerId: number
   readonly producerEpoch: number
   readonly coordinatorEpoch: number
-  /** The end of the transaction has bumped the epoch, so that the marker has a higher one than the records. */
+  /** Whether ending the transaction bumped the epoch, so that the marker's epoch is higher than that of the records. */
   readonly raisedEpoch: boolean
 }
 
-/** `read_committed` consumers skip the producer's records from `firstOffset` to the marker at `lastOffset`. */
+/**
+ * An aborted transaction. `read_committed` consumers skip the producer's records from `firstOffset` to the marker at
+ * `lastOffset`.
+ */
 export interface AbortedTransaction {
   readonly producerId: number
   readonly firstOffset: number
   readonly lastOffset: number
-  /** The last stable offset after the marker, as far as the log decides it. */
+  /** The last stable offset after the marker, ignoring the high watermark. */
   readonly lastStableOffset: number
 }
 
@@ -53,7 +61,7 @@ export interface AbortedTransaction {
 export type ProducerCheckResult =
   /** The batch is new and must be appended next. */
   | { readonly outcome: 'accepted' }
-  /** The same batch was already accepted but is not appended yet. Both share its result. */
+  /** A retry of a batch that is accepted but not appended yet. Both get the same response. */
   | { readonly outcome: 'staged' }
   /**
    * The batch is already in the log. Respond with the values of the first append once the high watermark has passed
@@ -71,11 +79,11 @@ export type ProducerCheckResult =
 export interface ProducerView {
   readonly producerId: number
   readonly producerEpoch: number
-  /** -1 when the producer has written no numbered batch in this epoch. */
+  /** The last sequence number in this epoch, or -1 if there is none. */
   readonly lastSequence: number
   /** The largest timestamp of the last batch or marker. */
   readonly lastTimestamp: number
-  /** -1 before the first marker. */
+  /** The coordinator epoch of the last marker, or -1 before the first. */
   readonly coordinatorEpoch: number
   /** The first offset of the open transaction; -1 when there is none. */
   readonly txnStartOffset: number

@@ -11,20 +11,21 @@ const PAGE_ENTRIES = 1024
 
 interface Page {
   values: Float64Array
-  /** The lowest first offset of its entries, including those that are removed. */
+  /** The lowest first offset among the page's entries, including removed ones. */
   lowest: number
 }
 
 /**
- * Completed transactions, in the order of their markers. An old log can have millions, so they are in pages of numbers: the garbage collector
- * does not visit them, and no change copies them all. An entry keeps its number when earlier ones are removed.
+ * Completed transactions, in the order of their markers. An old log can have millions, so they are stored in pages of
+ * typed arrays, which the garbage collector does not scan and no change copies in full. Entry numbers stay the same
+ * when earlier entries are removed.
  */
 export class CompletedTransactions {
-  /** The number of the first entry, and of the next one. */
+  /** The entries are numbered from `first` up to, but not including, `end`. */
   first = 0
   end = 0
   private pages: Page[] = []
-  /** The number of pages that were before `pages[0]`. */
+  /** The number of pages that have been dropped from the front. */
   private droppedPages = 0
 
   get size(): number {
@@ -62,14 +63,14 @@ export class CompletedTransactions {
     }
   }
 
-  /** Those with records or markers in `[from, below)`: a reader of this part of the log must know them. */
+  /** Returns the transactions with records or markers in `[from, below)`, which a reader of that range needs. */
   overlapping(from: number, below: number): readonly AbortedTransaction[] {
     const found: AbortedTransaction[] = []
     for (let entry = this.entryFrom(from); entry < this.end; entry++) {
-      // Any number of transactions can end while a long one is open.
+      // Skip whole pages without a match, because any number of transactions can end while a long one is open.
       if (this.pageOf(entry).lowest >= below) entry = this.endOfPage(entry) - 1
       else if (this.value(entry, FIRST_OFFSET) < below) found.push(this.at(entry))
-      // All transactions that began below this offset had ended by then.
+      // Stop here, because all transactions that began before `below` had ended by this marker.
       if (this.value(entry, LAST_STABLE_OFFSET) >= below) break
     }
     return found
@@ -82,7 +83,7 @@ export class CompletedTransactions {
     return lowest
   }
 
-  /** Removes those whose marker is at or above `endOffset`. */
+  /** Removes the transactions whose marker is at or above `endOffset`. */
   truncate(endOffset: number): void {
     const end = this.entryFrom(endOffset)
     if (end === this.end) return
@@ -92,11 +93,11 @@ export class CompletedTransactions {
     if (kept > 0) this.pageOf(end).lowest = this.minFirstOffset(end - kept, end)
   }
 
-  /** Removes those whose marker is below `offset`. Returns whether there were any. */
+  /** Removes the transactions whose marker is below `offset`. Returns whether there were any. */
   forgetBelow(offset: number): boolean {
     if (this.size === 0 || this.value(this.first, LAST_OFFSET) >= offset) return false
     this.first = this.entryFrom(offset)
-    // An empty list keeps no page.
+    // If the list is now empty, move to the next page boundary, so that the last page is freed too.
     if (this.size === 0) this.first = this.end = Math.ceil(this.end / PAGE_ENTRIES) * PAGE_ENTRIES
     const dropped = Math.floor(this.first / PAGE_ENTRIES)
     this.pages.splice(0, dropped - this.droppedPages)

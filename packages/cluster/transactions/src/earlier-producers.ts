@@ -1,14 +1,16 @@
 import { CHANGED_AT, COORDINATOR_EPOCH, EPOCH, ID, LAST_TIMESTAMP } from './producer-rows.ts'
 import { ProducerTable } from './producer-table.ts'
 
-/** Of more producers, about this many are kept: those that wrote last. Their snapshot has a few megabytes at most. */
+/**
+ * Roughly how many producers are kept, preferring the most recent writers. This limits the snapshot to a few megabytes.
+ */
 const KEPT_PRODUCERS = 10_000
 const SAMPLES = 10_000
 
 /**
- * What a log that starts at `offset` cannot learn from its own batches: the epochs of the producers, and their last batches below the
- * offset. A batch that has left its producer's window was acknowledged, and is not retried. Transactions are left out, because only the
- * records of decided ones move to remote storage.
+ * Returns the producer state that a log starting at `offset` cannot rebuild from its own batches: each producer's epoch
+ * and last batches below the offset. Batches that have left a producer's window are omitted, because they were
+ * acknowledged and will not be retried. So are transactions, because only decided ones move to remote storage.
  */
 export function producersBelow(table: ProducerTable, offset: number): ProducerTable {
   const earlier = new ProducerTable()
@@ -25,7 +27,10 @@ export function producersBelow(table: ProducerTable, offset: number): ProducerTa
   return earlier
 }
 
-/** Producers whose last write is not above the result are left out. It comes from a sample, because sorting a million would take too long. */
+/**
+ * Returns a cutoff offset: only producers that wrote above it are kept. It is estimated from a sample, because sorting
+ * a million producers would take too long.
+ */
 function computeCutoff(table: ProducerTable, offset: number): number {
   if (table.size <= KEPT_PRODUCERS) return -Infinity
   const step = table.size / SAMPLES

@@ -1,23 +1,23 @@
 import type { ProducerTable } from './producer-table.ts'
 import { TXN_START_OFFSET } from './producer-rows.ts'
 
-/** The open transactions of a partition: their producers, and where the first records are. */
+/** The open transactions of a partition, with the producer and first offset of each. */
 export class OpenTransactions {
-  /** In the order of the offsets. */
+  /** The first offset of each open transaction by producer ID, in offset order. */
   private readonly firstOffsets = new Map<number, number>()
 
-  /** The first offset of the oldest one; Infinity when there is none. */
+  /** The first offset of the oldest open transaction, or Infinity if there is none. */
   get firstOffset(): number {
     for (const offset of this.firstOffsets.values()) return offset
     return Infinity
   }
 
-  /** The producer of the oldest one comes first. */
+  /** Returns the producers with an open transaction, oldest transaction first. */
   producerIds(): Iterable<number> {
     return this.firstOffsets.keys()
   }
 
-  /** Offsets must increase from call to call. */
+  /** Adds an open transaction. `firstOffset` must increase from call to call. */
   begin(producerId: number, firstOffset: number): void {
     this.firstOffsets.set(producerId, firstOffset)
   }
@@ -26,7 +26,10 @@ export class OpenTransactions {
     this.firstOffsets.delete(producerId)
   }
 
-  /** Rows were replaced. `others` has the producers that may have got an open transaction by that. */
+  /**
+   * Rebuilds the list after table rows were replaced. `others` names the producers that may now have an open
+   * transaction.
+   */
   update(table: ProducerTable, others: Iterable<number>): void {
     const found = Array.from(new Set([...this.producerIds(), ...others]), (producerId) => {
       const row = table.rowOf(producerId)

@@ -27,9 +27,9 @@ export function invalidHeader(batch: ProducerBatch, origin: BatchOrigin): Produc
 }
 
 /**
- * Checks a batch of a known producer. The rules and their order are those of Apache Kafka: a duplicate is successful
- * even while the producer has an open transaction, and an old epoch is fenced before the sequence number is checked. A
- * duplicate that is no longer in the window is reported as out of order.
+ * Checks a batch of a known producer, with Apache Kafka's rules in the same order. A duplicate succeeds even while the
+ * producer has an open transaction, and an old epoch is fenced before the sequence number is checked. A duplicate that
+ * has left the window is reported as out of order.
  */
 // oxlint-disable-next-line max-params -- an options object would be allocated for each batch.
 export function checkKnownProducer(
@@ -51,7 +51,8 @@ export function checkKnownProducer(
       `the batch has epoch ${batch.producerEpoch}, but producer ${batch.producerId} has epoch ${epoch}`,
     )
   if (numbered && batch.baseSequence !== expectedSequence(rows, row, batch)) {
-    // A marker does not show its producer's sequence number: the earlier batches may have expired. Without `unknownProducers` the rule is Kafka's: only 0.
+    // Treat a producer that is known only from a marker as new: its earlier batches may have expired, so its sequence
+    // number is unknown. Without `unknownProducers`, Kafka's rule applies and only 0 is accepted.
     const isUnknown =
       batch.producerEpoch === epoch && rows.count(row) === 0 && (unknownProducers !== null || origin === 'serial')
     return isUnknown ? checkNewProducer(batch, origin, unknownProducers) : outOfOrder(rows, row, batch)
@@ -65,9 +66,14 @@ export function checkKnownProducer(
 }
 
 /**
- * Checks a batch of an unknown producer. Above sequence 0 it either follows a batch that was rejected, here or by a broker that did not lead yet, or it continues
- * batches that are gone: they have expired, were lost, or are in a deleted topic or another cluster. If uncertain, the producer is asked to retry, and then sends its
- * oldest batch first. OUT_OF_ORDER_SEQUENCE_NUMBER for that one would be fatal to librdkafka and kafkajs. Without `unknownProducers` the rule is Kafka's: any number.
+ * Checks a batch of an unknown producer. A sequence above 0 has two possible causes:
+ *
+ * - An earlier batch was rejected, here or by a broker that was not leader yet.
+ * - The earlier batches are gone: they expired, were lost, or are in a deleted topic or another cluster.
+ *
+ * When in doubt, the producer is asked to retry, which makes it send its oldest batch first. That batch must not get
+ * OUT_OF_ORDER_SEQUENCE_NUMBER, which is fatal to librdkafka and kafkajs. Without `unknownProducers`, any sequence is
+ * accepted, as in Kafka.
  */
 export function checkNewProducer(
   batch: ProducerBatch,
@@ -76,7 +82,7 @@ export function checkNewProducer(
 ): ProducerCheckResult {
   const { baseSequence, producerId } = batch
   if (origin === 'coordinator' || baseSequence === 0) return ACCEPTED
-  // Each transaction with an epoch of its own begins with 0.
+  // A transaction that has its own epoch always starts at sequence 0.
   const lowest = origin === 'transaction' ? 0 : (unknownProducers?.lowestSequence(batch) ?? baseSequence)
   if (baseSequence > lowest)
     return reject(
@@ -85,7 +91,7 @@ export function checkNewProducer(
     )
   if (baseSequence === lowest || origin === 'serial' || unknownProducers?.mayContinue(producerId) === true)
     return ACCEPTED
-  // All clients retry after this error, and know that the batch was not written.
+  // Use NOT_ENOUGH_REPLICAS, because all clients retry it and know that the batch was not written.
   return reject(
     ErrorCode.NOT_ENOUGH_REPLICAS,
     `producer ${producerId} is new in this partition but begins with sequence ${baseSequence}: retry, oldest batch first`,
@@ -93,8 +99,8 @@ export function checkNewProducer(
 }
 
 /**
- * Checks a transaction marker. One that arrives late must not end the next transaction: with a bumped epoch, that transaction has the same epoch as the
- * marker.
+ * Checks a transaction marker. A late marker must not end the next transaction, which has the same epoch as the marker
+ * if the epoch was bumped.
  */
 export function checkKnownMarker(rows: ProducerRows, row: number, marker: MarkerBatch): ErrorCode {
   if (row < 0) return ErrorCode.NONE

@@ -1,20 +1,28 @@
 import { LAST_WRITE_MS, LOG_TIME_MS, type ProducerRows } from './producer-rows.ts'
 
-/** The time of a write until the next expiry pass timestamps it by its own clock. The wall clock can be wrong at any moment. */
+/**
+ * A placeholder for the time of a write, which the next expiry pass fills in from its own clock. The wall clock is not
+ * used, because it can be wrong at any moment.
+ */
 export const NOT_TIMESTAMPED = Number.POSITIVE_INFINITY
-/** Up to this number of producers each one is kept for the full time, because that costs little. */
+/** With at most this many producers, each is kept for the full expiration time, because that costs little. */
 export const FEW_PRODUCERS = 1000
-/** How long a producer is kept that only the log shows to be old. Clients time out a batch after a few minutes. */
+/**
+ * The grace period for a producer that looks expired only by the log's timestamps. It is ample, because clients give up
+ * on a batch after a few minutes.
+ */
 const GRACE_MS = 30 * 60_000
 
 /** One pass over the producers. */
 export interface ExpiryPass {
-  /** It must never jump. */
+  /** The current time on a clock that never jumps. */
   readonly nowMs: number
   readonly expirationMs: number
-  /** Since the last pass producers were read from a snapshot or from the log, or have lost their latest batches. */
+  /**
+   * Whether, since the last pass, producers were loaded from a snapshot or the log, or lost batches to a truncation.
+   */
   readonly isRestored: boolean
-  /** There are more than `FEW_PRODUCERS`. */
+  /** Whether there are more than `FEW_PRODUCERS` producers. */
   readonly areMany: boolean
   /** The largest timestamp of the producers' batches so far. */
   readonly logTimeMs: number
@@ -23,8 +31,9 @@ export interface ExpiryPass {
 }
 
 /**
- * The offset of a producer's last batch if the log has not advanced by the expiration time since; else Infinity. All later batches are recent, too. A
- * snapshot has only their own timestamps, which do not show that.
+ * Returns the offset of a producer's last batch if it is recent, or else Infinity. A batch is recent if the log's time
+ * has since advanced by less than the expiration time. All later batches are then recent too, even if their own
+ * timestamps, which are all that a snapshot stores, are old.
  */
 export function recentOffset(rows: ProducerRows, row: number, expiry: ExpiryPass): number {
   return rows.count(row) === 0 || seemsOld(rows, row, expiry) ? Infinity : rows.lastOffset(row)
@@ -35,12 +44,15 @@ function seemsOld(rows: ProducerRows, row: number, { logTimeMs, expirationMs }: 
 }
 
 /**
- * Whether a producer has written nothing for the expiration time. Timestamps its last write if that is not done yet.
+ * Whether a producer has written nothing for the expiration time. It also timestamps the producer's last write if
+ * needed.
  *
- * The timestamps of batches can be wrong, because a producer chose them or a clock was wrong. So a time in the future is treated as now, and a producer that
- * seems to have expired before a restart has the full time once more. But a replica that copies or reads an old log would then keep all producers of
- * that log. So among many producers, one is also old if the log advanced by the expiration time after its last batch, and it has been silent here
- * for the grace period.
+ * Batch timestamps can be wrong, because producers choose them and clocks can be off. So a future time counts as now,
+ * and a producer that looks expired at a restart gets the full time again.
+ *
+ * That alone would make a replica that copies or loads an old log keep all its producers. So if there are many, a
+ * producer also expires if the log's time advanced by the expiration time after its last batch, and it has been silent
+ * here for the grace period.
  */
 export function hasExpired(rows: ProducerRows, row: number, expiry: ExpiryPass): boolean {
   const { nowMs, expirationMs, isRestored, areMany, recentFrom } = expiry

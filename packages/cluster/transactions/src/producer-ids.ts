@@ -12,7 +12,7 @@ export interface InitProducerIdResult extends ProducerIdentity {
 
 /** The highest epoch that a producer gets. The next one is reserved for fencing it. */
 export const LAST_EPOCH = 0x7ffe
-/** Requests the next block when at most this many ids are left. The request needs a commit in the metadata log. */
+/** The next block is requested when this many IDs are left, because the request takes a commit in the metadata log. */
 const REQUEST_BELOW = 100
 
 /**
@@ -30,7 +30,7 @@ export class ProducerIds {
     return !this.isRequested && this.nextBlock === null && this.end - this.next <= REQUEST_BELOW
   }
 
-  /** A request was sent; `add` or `failed` must follow. */
+  /** Records that a block was requested. `add` or `failed` must follow. */
   markRequested(): void {
     this.isRequested = true
   }
@@ -47,7 +47,7 @@ export class ProducerIds {
     }
   }
 
-  /** The request failed and can be retried. */
+  /** Records that the block request failed, so that it can be retried. */
   failed(): void {
     this.isRequested = false
   }
@@ -70,10 +70,10 @@ export class ProducerIds {
 }
 
 /**
- * InitProducerId without a transactional id. It always returns a new id with epoch 0, even when the producer sends its
- * current id; Apache Kafka does the same. Such producers bump their epoch themselves (KIP-360) and only ask when it is
- * exhausted, and the broker could not check that the id belongs to them. While there is no block, the error is
- * COORDINATOR_LOAD_IN_PROGRESS, which clients retry.
+ * Handles InitProducerId without a transactional ID. Like Apache Kafka, it always returns a new ID with epoch 0, even
+ * if the producer sends its current ID. The broker could not verify that ID, and such producers bump their own epoch
+ * until it is exhausted (KIP-360). While no block of IDs is available, it returns the retriable
+ * COORDINATOR_LOAD_IN_PROGRESS.
  */
 export function initIdempotentProducer(
   { producerId, producerEpoch }: ProducerIdentity,

@@ -4,19 +4,21 @@ import { baseSequence } from './sequence.ts'
 /** The number of batches kept per producer. Clients have at most five requests in flight and rely on this number. */
 export const WINDOW = 5
 
-// The columns of a row. First the Float64Array; the last two columns are ring buffers with WINDOW entries.
+// The columns of a row in the Float64Array. The last two are ring buffers with WINDOW entries.
 export const ID = 0
 export const LAST_TIMESTAMP = 1
 export const LAST_WRITE_MS = 2
 export const TXN_START_OFFSET = 3
 /** The offset of the last batch or marker; -1 if the row is from a snapshot. */
 export const CHANGED_AT = 4
-/** The largest timestamp in the log up to the last batch; Infinity if this replica took the batch from the producer. */
+/**
+ * The log's max timestamp as of the producer's last batch, or Infinity if this replica accepted that batch as leader.
+ */
 export const LOG_TIME_MS = 5
 const OFFSETS = 6
 const TIMESTAMPS = OFFSETS + WINDOW
 const DOUBLES = TIMESTAMPS + WINDOW
-// The Int32Array, also with two ring buffers.
+// The columns of a row in the Int32Array. The last two are ring buffers.
 export const EPOCH = 0
 export const COORDINATOR_EPOCH = 1
 const COUNT = 2
@@ -31,19 +33,20 @@ const IN_PAGE = PAGE_ROWS - 1
 const FIRST_CAPACITY = 2
 /** Tables up to this size are never shrunk, because the table of staged batches is filled and cleared all the time. */
 const KEPT_CAPACITY = 16
-/** Shared, because each partition has several empty tables. */
+/** One array shared by all empty tables, because each partition has several. */
 const NO_DOUBLES = new Float64Array(0)
 const NO_INTEGERS = new Int32Array(0)
 /** The epoch of a producer without any appended batch. */
 export const NO_EPOCH = -1
 
 /**
- * Producers in typed arrays. There can be very many of them, and each is kept for a day. As objects they would need
- * several times the memory and make every garbage collection slower. The rows are contiguous, and in pages, so that growth never copies them all.
+ * Producer state, stored as rows in typed arrays. There can be very many producers, each kept for a day, and objects
+ * would need several times the memory and slow down garbage collection. The rows are contiguous and split into pages,
+ * so growth never copies them all.
  */
 export class ProducerRows {
   size = 0
-  /** Only the first page can have less room than `PAGE_ROWS`, and then it is the only one. */
+  /** Each page holds `PAGE_ROWS` rows, except that a table's only page may be smaller. */
   private readonly doubles = [NO_DOUBLES]
   private readonly integers = [NO_INTEGERS]
   private capacity = 0
@@ -102,7 +105,7 @@ export class ProducerRows {
   /** Removes the rows from `size` on, and frees memory when little of it is used. */
   shrink(size: number): void {
     this.size = size
-    // Half a page is kept free, so that a size at the end of a page does not allocate all the time.
+    // Keep half a page spare, so that a size near a page boundary does not cause repeated allocations.
     const pages = ((size + PAGE_ROWS / 2) >> PAGE_BITS) + 1
     if (pages < this.doubles.length) {
       this.doubles.length = this.integers.length = pages

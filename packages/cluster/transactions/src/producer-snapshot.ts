@@ -17,10 +17,10 @@ import type { ProducerTable } from './producer-table.ts'
 /** Returns the CRC-32C of `bytes` starting at `from`. */
 export type Checksum = (bytes: Uint8Array, from: number) => number
 
-/** Continues the CRC-32C `crc` with more bytes. It begins with 0. */
+/** Updates the CRC-32C `crc` with more bytes. The initial value is 0. */
 export type RunningChecksum = (crc: number, bytes: Uint8Array) => number
 
-/** What a snapshot has. */
+/** The tables that a snapshot stores. */
 export interface SnapshotTables {
   readonly table: ProducerTable
   readonly aborted: CompletedTransactions
@@ -29,14 +29,17 @@ export interface SnapshotTables {
 /** A snapshot to load. */
 export interface SnapshotSource {
   readonly bytes: Uint8Array
-  /** The end of the log when it was taken. */
+  /** The log end offset at the time of the snapshot. */
   readonly endOffset: number
-  /** It has only the changes since another snapshot, which must be loaded before it. */
+  /** Whether the snapshot holds only the changes since another snapshot, which must be loaded first. */
   readonly isIncrement: boolean
 }
 
 const VERSION = 1
-/** Far from Kafka's versions, so that no program mistakes an increment for a full snapshot. */
+/**
+ * The format version of incremental snapshots. It is far from Kafka's versions, so that no program mistakes one for a
+ * full snapshot.
+ */
 const INCREMENT_VERSION = 1001
 // Header: int16 version, uint32 checksum of the bytes after it, int32 number of entries.
 const CHECKSUM_AT = 2
@@ -51,14 +54,14 @@ const TIMESTAMP_AT = 26
 const COORDINATOR_EPOCH_AT = 34
 const TXN_START_OFFSET_AT = 38
 const ENTRY_BYTES = 46
-/** An aborted transaction: four int64. */
+/** The encoded size of an aborted transaction: four int64 values. */
 const ABORTED_BYTES = 32
-/** The largest part of an encoded file. */
+/** A snapshot is encoded into buffers of at most this size. */
 const PART_BYTES = 256 * 1024
-/** The checksum of this many bytes takes about as long as one entry. */
+/** Checksumming this many bytes takes about as long as processing one entry. */
 const CHECKED_BYTES_PER_ENTRY = 256
 
-/** Joins the parts of a snapshot that was encoded without a checksum, and sets it. */
+/** Joins the parts of a snapshot that was encoded without a checksum, and fills in the checksum. */
 export function joinSnapshot(parts: readonly Uint8Array[], checksum: Checksum): Uint8Array {
   const bytes = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0))
   let at = 0
@@ -70,7 +73,7 @@ export function joinSnapshot(parts: readonly Uint8Array[], checksum: Checksum): 
   return bytes
 }
 
-/** The checksum of a whole snapshot, for `decodeSnapshot`. */
+/** Adapts a whole-buffer checksum function to the incremental form that `decodeSnapshot` expects. */
 export function oneShotChecksum(bytes: Uint8Array, checksum: Checksum): RunningChecksum {
   let crc: number | undefined
   return () => (crc ??= checksum(bytes, COUNT_AT))
@@ -82,25 +85,27 @@ export function minSnapshotBytes({ table, aborted }: SnapshotTables): number {
 }
 
 /**
- * Encodes the tables in the format of Apache Kafka's `.snapshot` files. Kafka writes one entry per producer with its
- * last batch, and so cannot detect older duplicates after a restart. Here each batch of the window is an entry, oldest
- * first. Kafka keeps the last entry of a producer, so it reads the same state from this file.
+ * Encodes the tables in the format of Apache Kafka's `.snapshot` files. Kafka writes one entry per producer, with its
+ * last batch, and so cannot detect older duplicates after a restart. We write an entry for every batch in the window,
+ * oldest first. Kafka keeps a producer's last entry, so it can still read the file.
  *
- * The aborted transactions follow, which Kafka ignores: it has a file without a checksum for them (`.txnindex`), and one that is lost goes unnoticed.
+ * The aborted transactions follow the entries, and Kafka ignores them. Its own `.txnindex` file has no checksum, and
+ * its loss goes unnoticed.
  *
- * An increment has the same layout, with only the batches and markers from an offset on.
+ * An incremental snapshot has the same layout, but only the batches and markers from a given offset on.
  *
- * The result is the state at the encoder's creation. Between its steps the tables may change in any way but by a truncation, if `save` is called first.
+ * The result is the state at the encoder's creation. Between steps, a row may change if `save` is called first, but the
+ * tables must not be truncated.
  */
 export class SnapshotEncoder {
   private readonly tables: SnapshotTables
-  /** -1 for a full snapshot. */
+  /** The offset of the snapshot that this increment builds on, or -1 for a full snapshot. */
   private readonly since: number
-  /** For each row that existed at the beginning: 1 once it is encoded. */
+  /** A flag for each row that existed at the start, set to 1 once the row is encoded. */
   private readonly saved: Uint8Array
   private readonly abortedEnd: number
   private readonly parts: Uint8Array[] = []
-  /** The part that is being filled, and how far. */
+  /** The output buffer that is being filled. */
   private view = new DataView(new ArrayBuffer(0))
   private filled = 0
   private entries = 0
@@ -113,7 +118,7 @@ export class SnapshotEncoder {
     this.abortedEnd = tables.aborted.end
   }
 
-  /** Encodes a row now, unless that is done. Call this before the row is changed, moved or removed. */
+  /** Encodes a row now, unless it is already encoded. Call this before the row is changed, moved or removed. */
   save(row: number): void {
     if (this.saved[row] !== 0) return
     this.saved[row] = 1
@@ -147,7 +152,7 @@ export class SnapshotEncoder {
     return [header, ...parts]
   }
 
-  /** Counts work, and returns whether it is enough for a step. */
+  /** Counts processed entries, and returns whether it is time to yield. */
   private shouldYield(entries: number): boolean {
     this.work += entries
     if (this.work < LIMITS.producerStepEntries) return false
@@ -156,8 +161,8 @@ export class SnapshotEncoder {
   }
 
   /**
-   * Kafka stores the time of a marker in the entry of the last batch. To keep both times, that batch is then written twice. A producer with only a
-   * marker has one entry without a batch.
+   * Writes a producer's entries. Kafka stores a marker's timestamp in the entry of the last batch, so that batch is
+   * written twice to keep both timestamps. A producer with only a marker gets one entry without a batch.
    */
   private writeProducer(row: number): void {
     const { table } = this.tables
@@ -197,7 +202,7 @@ export class SnapshotEncoder {
     writeInt64(this.view, at + 24, lastStableOffset)
   }
 
-  /** Returns where the bytes go in `view`. */
+  /** Reserves space in the output, and returns its position in `view`. */
   private reserve(bytes: number): number {
     if (this.filled + bytes > this.view.byteLength) {
       this.endPart()
@@ -214,8 +219,8 @@ export class SnapshotEncoder {
 }
 
 /**
- * Adds a snapshot to the tables, which must be empty unless it is an increment. Returns the producers that it shows with an open transaction, and its largest
- * timestamp. Throws `DecodeError` if the file is damaged or contains an impossible state.
+ * Loads a snapshot into the tables, which must be empty unless it is an increment. Returns the producers with an open
+ * transaction, and the largest timestamp. Throws `DecodeError` if the file is damaged or contains an impossible state.
  */
 export function* decodeSnapshot(
   source: SnapshotSource,
@@ -267,7 +272,7 @@ function* checkFile({ bytes, isIncrement }: SnapshotSource, view: DataView, chec
   return abortedAt
 }
 
-/** Returns the producer's row. */
+/** Reads one entry into the table, and returns the producer's row. */
 function readEntry(view: DataView, at: number, table: ProducerTable): number {
   const producerId = readInt64(view, at)
   const epoch = view.getInt16(at + EPOCH_AT)
@@ -303,7 +308,7 @@ function readInt64(view: DataView, at: number): number {
   return value
 }
 
-/** Clients can set any timestamp. One above 2^53 is stored as -1. */
+/** Reads a timestamp. Clients can send any value, and values above 2^53 become -1. */
 function readTimestamp(view: DataView, at: number): number {
   const value = readInt64Lossy(view, at)
   return Number.isSafeInteger(value) ? value : -1

@@ -67,11 +67,17 @@ export class ProducerStates {
   private readonly tables = { table: this.table, aborted: this.aborted }
   /** The snapshot that is being encoded in steps. */
   private encoder: SnapshotEncoder | null = null
-  /** The rows show all changes from this offset on. Earlier ones are from a snapshot, or their producers have expired. */
+  /**
+   * The offset from which the rows track all changes, as increments require. Earlier changes came from a snapshot, or
+   * their producers have expired.
+   */
   private changesFrom: number
   /** The largest timestamp of the producers' batches. */
   private logTimeMs = -1
-  /** Since the last `expire` producers were read from a snapshot or from the log, or have lost their latest batches. */
+  /**
+   * Whether, since the last `expire`, producers were loaded from a snapshot or the log, or lost batches to a
+   * truncation.
+   */
   private isRestored = false
   /** As far as the last `expire` could determine, the batches from this offset on are recent. */
   private recentFrom = 0
@@ -92,7 +98,10 @@ export class ProducerStates {
     return states
   }
 
-  /** Loads a snapshot into a new state, or adds an increment to the snapshots before it. After a `DecodeError` the state is of no use. */
+  /**
+   * Loads a full snapshot into a new state, or applies an increment to the snapshots loaded before. After a
+   * `DecodeError`, the state must be discarded.
+   */
   *loadInSteps(source: SnapshotSource, checksum: RunningChecksum): Steps {
     const { open, logTimeMs } = yield* decodeSnapshot(source, checksum, this.tables)
     this.open.update(this.table, open)
@@ -152,7 +161,7 @@ export class ProducerStates {
     this.staged++
   }
 
-  /** Whether the log has a batch of the producer whose state is still kept. A marker does not count. */
+  /** Whether the state has a data batch of this producer. A marker does not count. */
   hasProducer(producerId: number): boolean {
     return this.lastOffset(producerId) !== null
   }
@@ -163,8 +172,9 @@ export class ProducerStates {
   }
 
   /**
-   * The log begins at `offset` now. Aborted transactions are kept from `storedStart` on, because a crash may bring their records back. A
-   * mirrored transaction without records is dropped: no coordinator here ends it, and its source may have deleted the marker.
+   * Called when the log start moves to `offset`. Aborted transactions are kept from `storedStart` on, because a crash
+   * may restore their records. An open mirrored transaction with no records left is dropped: no local coordinator will
+   * end it, and its source may have deleted the marker.
    */
   logStartMoved(offset: number, storedStart: number): void {
     this.aborted.forgetBelow(storedStart)
@@ -177,7 +187,7 @@ export class ProducerStates {
     }
   }
 
-  /** Why a marker must not be written; NONE if it may. Then `check` it as a batch. */
+  /** Returns why a marker must not be written, or NONE. After NONE, pass the marker to `check` like any other batch. */
   checkMarker(marker: MarkerBatch): ErrorCode {
     const staged = this.stagedTable.rowOf(marker.producerId)
     if (staged >= 0) return checkKnownMarker(this.stagedTable, staged, marker)
@@ -252,8 +262,8 @@ export class ProducerStates {
     this.aborted.truncate(endOffset)
     this.changesFrom = Math.min(this.changesFrom, endOffset)
     if (endOffset < this.undoLog.floor) {
-      // If there are no producers now, there were none below `endOffset` either, or they have expired. Reading a long
-      // log again would find nothing. But aborted records must not become visible because their marker is gone.
+      // An empty table needs no rebuild: any producers below `endOffset` have expired, so reading the log would find
+      // nothing. The exception is a truncated abort marker, whose records must not become visible.
       const unknown = this.table.size === 0 && !undoesAbort
       this.table.clear()
       this.open.clear()
@@ -340,8 +350,8 @@ export class ProducerStates {
   }
 
   /**
-   * Encodes the state as it is at the first step: all of it, or the changes since the snapshot at `since`. Only one can be in progress, and it must be
-   * ended with `return` before a truncation.
+   * Encodes the state as of the first step, either in full or as the changes since the snapshot at `since`. Only one
+   * snapshot can be in progress. Abort it with `return` before a truncation.
    */
   *snapshotInSteps(since: number | null, checksum: RunningChecksum): Steps<Uint8Array[]> {
     assert(this.encoder === null, 'another snapshot is being encoded')
@@ -379,7 +389,7 @@ export class ProducerStates {
     for (let row = 0; row < table.size; row++) if (table.double(row, TXN_START_OFFSET) < 0) yield table.view(row)
   }
 
-  /** The producer has no open transaction any more. */
+  /** Closes the producer's open transaction, if it has one, and records an abort. */
   private completeTransaction({ producerId, baseOffset, aborts }: AppendedBatch, firstOffset: number): void {
     if (firstOffset < 0) return
     this.open.end(producerId)

@@ -3,9 +3,12 @@ import { CHANGED_AT, ID, PAGE_ROWS, ProducerRows } from './producer-rows.ts'
 const NONE = -1
 /** The index of a table up to this size is never made smaller. */
 const KEPT_LENGTH = 64
-/** Per removed row. A snapshot has up to six entries for a producer, and each reserves a bucket. */
+/**
+ * The most hash buckets that are freed per removed row. Loading a snapshot reserves a bucket per entry, and a producer
+ * has up to six entries.
+ */
 const MAX_FREED_BUCKETS = 6
-/** Ids that differ only in this many low bits are neighbors. */
+/** Producer IDs that differ only in this many low bits get adjacent hash buckets. */
 const NEIGHBOR_BITS = 6
 
 /**
@@ -18,7 +21,7 @@ export class ProducerTable extends ProducerRows {
   /** For each row, the next one in its bucket. */
   private next = new Int32Array(2)
   private buckets = 1
-  /** For each page of rows, an offset that is at least the `CHANGED_AT` of all of them. */
+  /** For each page of rows, an upper bound on their `CHANGED_AT` offsets. */
   private readonly pageChanges: number[] = []
 
   override get bytes(): number {
@@ -32,7 +35,10 @@ export class ProducerTable extends ProducerRows {
     return row
   }
 
-  /** Gives an empty table the buckets for this many rows, so that adding them moves none. Removals free those that stay unused. */
+  /**
+   * Preallocates buckets in an empty table, so that adding this many rows needs no rehashing. Later removals free the
+   * unused buckets.
+   */
   reserve(rows: number): void {
     if (this.size > 0 || rows <= this.next.length) return
     this.resizeIndex(2 ** Math.ceil(Math.log2(rows)))
@@ -53,14 +59,14 @@ export class ProducerTable extends ProducerRows {
     this.changed(to, from.double(row, CHANGED_AT))
   }
 
-  /** The batch at `offset` has changed the row. */
+  /** Records that the batch at `offset` has changed the row. */
   changed(row: number, offset: number): void {
     this.setDouble(row, CHANGED_AT, offset)
     const page = Math.floor(row / PAGE_ROWS)
     this.pageChanges[page] = Math.max(this.pageChanges[page] ?? NONE, offset)
   }
 
-  /** Whether a batch at or above `offset` may have changed a row in the page of this one. */
+  /** Whether a batch at or above `offset` may have changed any row in the same page as `row`. */
   isPageChanged(row: number, offset: number): boolean {
     return (this.pageChanges[Math.floor(row / PAGE_ROWS)] ?? NONE) >= offset
   }
@@ -90,7 +96,7 @@ export class ProducerTable extends ProducerRows {
   private added(row: number): number {
     if (row === this.next.length) this.resizeIndex(2 * row)
     if (row === this.buckets) {
-      // The new bucket takes its rows from the one whose number lacks the highest bit.
+      // Split the bucket whose number equals the new bucket's without its highest bit.
       const bucket = this.buckets++
       this.heads[bucket] = NONE
       this.relink(bucket - (1 << (31 - Math.clz32(bucket))))
@@ -99,7 +105,10 @@ export class ProducerTable extends ProducerRows {
     return row
   }
 
-  /** Producer ids are assigned in sequence. Neighbors get adjacent buckets, so that loading millions does not miss the CPU's cache for each one. */
+  /**
+   * Hashes a producer ID. Consecutive IDs get adjacent buckets, so that loading millions of them does not cause a CPU
+   * cache miss for each.
+   */
   private bucketOf(producerId: number): number {
     let hash = Math.imul((producerId >>> NEIGHBOR_BITS) ^ (producerId / 0x1_0000_0000), 0x9e3779b1)
     hash = Math.imul(hash ^ (hash >>> 15), 0x85ebca6b)
@@ -125,7 +134,7 @@ export class ProducerTable extends ProducerRows {
     }
   }
 
-  /** Puts the rows of a bucket where they belong now that the number of buckets has changed. */
+  /** Rehashes the rows of a bucket after the number of buckets has changed. */
   private relink(bucket: number): void {
     let row = this.heads[bucket] as number
     this.heads[bucket] = NONE

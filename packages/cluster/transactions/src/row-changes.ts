@@ -3,7 +3,7 @@ import { COORDINATOR_EPOCH, LAST_TIMESTAMP, type ProducerRows, TXN_START_OFFSET 
 import { lastSequence } from './sequence.ts'
 import { NOT_APPENDED } from './producer-checks.ts'
 
-/** Applies an accepted batch as far as the next check needs it. */
+/** Applies an accepted batch to a row, updating only what later checks need. */
 export function stage(rows: ProducerRows, row: number, batch: ProducerBatch): void {
   rows.setEpoch(row, batch.producerEpoch)
   if (batch.control) rows.setDouble(row, TXN_START_OFFSET, -1)
@@ -17,7 +17,7 @@ export function stage(rows: ProducerRows, row: number, batch: ProducerBatch): vo
 /** Applies a batch that is in the log. */
 export function append(rows: ProducerRows, row: number, batch: AppendedBatch): void {
   const { baseOffset, lastOffsetDelta } = batch
-  // A timestamp that a snapshot cannot store must not differ after a restart.
+  // Use -1 for a timestamp that a snapshot cannot store, so that the state is the same after a restart.
   const timestamp = Number.isSafeInteger(batch.maxTimestamp) ? batch.maxTimestamp : -1
   rows.setEpoch(row, batch.producerEpoch)
   rows.setDouble(row, LAST_TIMESTAMP, timestamp)

@@ -1,14 +1,17 @@
 import { LIMITS } from '@millrace/base'
 import { ProducerRows } from './producer-rows.ts'
 
-/** A table with very many producers takes long to load again, so it can undo up to this many times more appends. */
+/**
+ * The most by which the undo limit is multiplied for a table with very many producers, which would be slow to reload.
+ */
 const MAX_FACTOR = 64
 
 /**
- * The former rows of the last appends. With them a truncation does not need to read the log, while clients are waiting.
+ * Keeps the producer rows as they were before the latest appends, so that a truncation can restore them without reading
+ * the log while clients wait.
  */
 export class UndoLog {
-  /** A truncation below this offset cannot be undone from here. */
+  /** The lowest truncation offset that the saved rows can undo. */
   floor: number
   private readonly rows = new ProducerRows()
   /** The end offset of the batch that changed each row, oldest first. */

@@ -1,17 +1,20 @@
 import type { ProducerBatch } from './batch.ts'
 
-/** Far more than the producers that begin in one partition at the same time. */
+/** The limit on tracked producers. It is far above the number that start writing to one partition at the same time. */
 const MAX_PRODUCERS = 10_000
-/** Producers that have expired before these are asked for one retry. */
+/** How many expired producers are remembered. Producers that expired earlier must retry their first batch once. */
 const MAX_EXPIRED = 100
 
 /**
- * What a replica has been sent by producers that its log does not know: the lowest sequence number of each. A producer retries its oldest batch first, so this
- * shows which batch must be written first.
+ * Tracks the lowest sequence number received from each producer that is not in the log. Producers retry their oldest
+ * batch first, so this identifies the batch that must be written first.
  */
 export class UnknownProducers {
   private readonly lowest = new Map<number, { readonly epoch: number; readonly sequence: number }>()
-  /** The last producers that have expired, oldest first. The order of ids says nothing about their age, because each broker has its own block. */
+  /**
+   * The most recently expired producers, oldest first. Age cannot be inferred from IDs, because each broker assigns
+   * them from its own block.
+   */
   private readonly forgotten = new Set<number>()
 
   /** The lowest sequence number that the producer has sent in the epoch of this batch; Infinity when there is none. */
@@ -20,12 +23,15 @@ export class UnknownProducers {
     return known?.epoch === producerEpoch ? known.sequence : Infinity
   }
 
-  /** Whether the producer may begin above 0 at its first attempt: it has expired, or there is no room to recognize its retry. */
+  /**
+   * Whether the producer may start above sequence 0 without a retry. That is allowed if it expired recently, or if
+   * there is no room to track its retry.
+   */
   mayContinue(producerId: number): boolean {
     return this.forgotten.has(producerId) || this.lowest.size >= MAX_PRODUCERS
   }
 
-  /** A batch of an unknown producer has arrived, whether it is written or not. */
+  /** Called for every batch from an unknown producer, whether or not it is written. */
   arrived(batch: ProducerBatch): void {
     const { producerId, producerEpoch: epoch, baseSequence: sequence } = batch
     const hasCapacity = this.lowest.size < MAX_PRODUCERS || this.lowest.has(producerId)
@@ -33,13 +39,13 @@ export class UnknownProducers {
       this.lowest.set(producerId, { epoch, sequence })
   }
 
-  /** The log has a batch or a marker of the producer now. */
+  /** Called when a batch or marker of the producer has been appended to the log. */
   written(producerId: number): void {
     if (this.forgotten.size > 0) this.forgotten.delete(producerId)
     if (this.lowest.size > 0) this.lowest.delete(producerId)
   }
 
-  /** The replica has removed the state of the producer. */
+  /** Called when the replica has expired the producer's state. */
   expired(producerId: number): void {
     const { forgotten } = this
     forgotten.add(producerId)
@@ -49,7 +55,7 @@ export class UnknownProducers {
     }
   }
 
-  /** Drops the producers that never retried. One that still does is asked for one more attempt. */
+  /** Forgets the producers that have not retried. If such a producer retries later, it is asked to retry once more. */
   clear(): void {
     this.lowest.clear()
   }

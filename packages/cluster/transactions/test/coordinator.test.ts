@@ -11,7 +11,7 @@ import { Coordinator, ORDERS, SECOND } from './coordinator.ts'
 const { NONE, CONCURRENT_TRANSACTIONS, INVALID_PRODUCER_ID_MAPPING, INVALID_TXN_STATE, PRODUCER_FENCED } = ErrorCode
 const LAST_EPOCH = 32_766
 
-/** A coordinator that loads a producer with the last epoch from its log. */
+/** Creates a coordinator whose log has a producer at the highest possible epoch. */
 function usedUp(): { readonly coordinator: Coordinator; readonly last: ProducerIdentity } {
   const coordinator = new Coordinator()
   const { producerId } = coordinator.init()
@@ -221,7 +221,7 @@ describe('a transactional id', () => {
   })
 })
 
-// Each answer can get lost, and each repetition can reach another coordinator.
+// Any response can be lost, and any retry can reach a different coordinator.
 describe.each(['the same coordinator', 'another one'])('a producer that repeats a request at %s', (location) => {
   const moved = (coordinator: Coordinator): Coordinator => {
     if (location === 'another one') coordinator.failOver()
@@ -282,7 +282,7 @@ describe.each([true, false])('a producer whose transaction has timed out (KIP-89
     return { coordinator, producer }
   }
 
-  // franz-go recovers with this request from INVALID_PRODUCER_EPOCH (KIP-588).
+  // franz-go uses this request to recover from INVALID_PRODUCER_EPOCH (KIP-588).
   test.each([true, false])('gets the next epoch for its old one (after a change of the coordinator: %s)', (moves) => {
     const { coordinator, producer } = timedOut()
     expect(coordinator.init(producer).error).toBe(CONCURRENT_TRANSACTIONS)

@@ -22,17 +22,18 @@ const NOBODY = { producerId: -1, producerEpoch: -1 }
 export const ORDERS: TransactionPartitions = [{ topic: 'orders', partitions: [0, 1] }]
 
 /**
- * A state machine with its log. Every record is committed at once. After every call the state must be that which a new coordinator would load.
+ * A test coordinator: the state machine and its log, in which records commit at once. After every call, the state must
+ * equal what a new coordinator would load.
  */
 export class Coordinator {
   nowMs = 1_000_000_000
   /** How far the wall clock is ahead of `nowMs`. */
   wrongMs = 0
-  /** What compaction leaves: the last record of each id. */
+  /** The compacted log: the last record of each transactional ID. */
   log = new Map<string, CoordinatorRecord>()
   /** The number of records written so far. */
   written = 0
-  /** Markers that were asked for and not written yet. */
+  /** The markers that are requested but not written yet. */
   markers: TransactionMarkers[] = []
   nextProducerId = 4000
   hasProducerIds = true
@@ -48,7 +49,10 @@ export class Coordinator {
     return this.nowMs + this.wrongMs
   }
 
-  /** Like a broker that distrusts its wall clock, this takes timestamps from the later time, and expires by the earlier one. */
+  /**
+   * The later of the two clocks. Like a broker that distrusts its wall clock, the test uses the later time for
+   * timestamps and the earlier for expiry.
+   */
   private get latestMs(): number {
     return Math.max(this.nowMs, this.wallMs)
   }
@@ -62,7 +66,7 @@ export class Coordinator {
     return machine
   }
 
-  /** Another broker takes over. */
+  /** Simulates another broker taking over as coordinator. */
   failOver(): void {
     this.markers = []
     this.machine = this.load()
@@ -87,7 +91,7 @@ export class Coordinator {
     return answer.error
   }
 
-  /** Like `add`, for a request that may have to wait. The errors are there when it is answered. */
+  /** Like `add`, for a request that may have to wait. The returned array is filled when the response arrives. */
   addLater(producer: ProducerIdentity, partitions = ORDERS): readonly ErrorCode[] {
     const { transactionalId } = this
     const errors: ErrorCode[] = []
@@ -126,7 +130,7 @@ export class Coordinator {
       .error
   }
 
-  /** The brokers have written all markers that were asked for. */
+  /** Reports all requested markers as written, and returns them. */
   writeMarkers(): TransactionMarkers[] {
     const written = this.markers.splice(0)
     for (const { transactionalId, producerId, producerEpoch } of written)

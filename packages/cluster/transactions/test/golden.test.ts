@@ -15,7 +15,6 @@ interface Asked {
   readonly baseSequence: number
   readonly records: number
   readonly maxTimestamp: number
-  /** The response of Kafka. */
   readonly answer: string
 }
 
@@ -40,13 +39,13 @@ function recorded(): Asked[] {
     })
 }
 
-/** The result in the format of the file: error code and base offset. */
+/** Formats a result as in the golden file: error code and base offset. */
 function answered(verdict: ProducerCheckResult, baseOffset: number): string {
   if (verdict.outcome === 'refused') return `${verdict.error} -1`
   return `${ErrorCode.NONE} ${verdict.outcome === 'duplicate' ? verdict.baseOffset : baseOffset}`
 }
 
-/** Checks the same batches here. Returns the results and the final state. */
+/** Runs the recorded batches through our implementation. Returns the results and the final state. */
 function replayed(): { states: ProducerStates; given: string[]; answers: string[] } {
   const states = new ProducerStates()
   const given: string[] = []

@@ -29,7 +29,7 @@ export class History {
   log: AppendedBatch[] = []
   /** Accepted batches that are not appended. */
   staged: ProducerBatch[] = []
-  /** The length of the log when a producer expired. */
+  /** For each expired producer, the length of the log when it expired. */
   private readonly forgotten = new Map<number, number>()
 
   check(asked: ProducerBatch, origin: BatchOrigin): Judged {
@@ -129,7 +129,7 @@ function toView(one: AppendedBatch): ProducedBatch {
   }
 }
 
-/** The part of a verdict that the model knows. */
+/** Reduces a check result to the fields that the model predicts. */
 export function judged(verdict: ProducerCheckResult): Judged {
   switch (verdict.outcome) {
     case 'refused':

@@ -5,27 +5,30 @@ import type { Partition } from './partition.ts'
 
 export const TIMEOUT_MS = 30_000
 
-/** A request without the function that gets the answer. */
+/** A request without its `reply` callback. */
 export type Asked = TransactionRequest extends infer R
   ? R extends TransactionRequest
     ? Omit<R, 'reply'>
     : never
   : never
 
-/** What an instance can reach. Requests and answers can get lost. */
+/** An instance's connection to the cluster. Requests and responses can be lost. */
 export interface Network {
   readonly partitions: readonly Partition[]
-  /** Asks the coordinator. Returns null if there is no answer. `newInstance` asks for the transactional id without having it. */
+  /**
+   * Sends a request to the coordinator, and returns null if there is no response. `newInstance` is set if the sender is
+   * taking over the transactional ID.
+   */
   ask(asked: Asked, newInstance?: Instance): unknown
-  /** Sends a batch to its leader. Returns the error, or null if there is no answer. */
+  /** Sends a batch to its leader. Returns the error code, or null if there is no response. */
   write(from: Instance, partition: number, send: () => ErrorCode): ErrorCode | null
-  /** The question of a partition leader. Null if the coordinator lets it wait. */
+  /** Sends a partition leader's request to the coordinator. Returns null if the response is deferred. */
   verify(asked: Asked): unknown
 }
 
 interface PartitionsAnswer {
   readonly error: ErrorCode
-  /** Those that are not in the transaction; only if the question was about that. */
+  /** The partitions that are not in the transaction. Only verification responses have this field. */
   readonly missing?: readonly unknown[]
 }
 
@@ -42,18 +45,18 @@ interface Transaction {
   readonly plan: number[]
   readonly added: Set<number>
   written: number
-  /** What the client was told. */
+  /** Whether the client was told that the transaction ended. */
   ended: boolean
 }
 
 /**
- * An instance of the application, which does what Kafka's clients do: it repeats a request without an answer, and after any other error it asks for a new epoch
- * and begins the next transaction.
+ * An application instance that behaves like Kafka's clients. It retries a request that gets no response. After any
+ * other error, it requests a new epoch and starts the next transaction.
  */
 export class Instance {
-  /** Another instance has asked for the transactional id. */
+  /** Whether another instance has requested the transactional ID. */
   mayBeFenced = false
-  /** Another instance has got it. */
+  /** Whether another instance has obtained the transactional ID. */
   isReplaced = false
   isFenced = false
   committed = 0
@@ -63,7 +66,7 @@ export class Instance {
   private readonly transactions: Transaction[] = []
   private identity = NOBODY
   private sequences = [0, 0, 0]
-  /** It asks for its first or its next epoch. */
+  /** Whether the instance is requesting its first or next epoch. */
   private initializes = true
 
   constructor(network: Network, { number, raisesEpoch }: { readonly number: number; readonly raisesEpoch: boolean }) {
@@ -72,7 +75,7 @@ export class Instance {
     this.raisesEpoch = raisesEpoch
   }
 
-  /** Sends the next request. `choice` draws the next transaction. */
+  /** Sends the next request. `choice` is a random number that shapes the next transaction. */
   act(choice: number): void {
     if (this.isFenced) return
     const transaction = this.transactions.at(-1)
@@ -82,7 +85,9 @@ export class Instance {
     else this.end(transaction)
   }
 
-  /** Each transaction has one outcome in all partitions, which is the one that the client was told. */
+  /**
+   * Asserts that each transaction has the same outcome in all partitions, and that it matches what the client was told.
+   */
   checkOutcomes(partitions: readonly Partition[]): void {
     for (const { name, commits, ended, written } of this.transactions) {
       const outcomes = partitions.flatMap((partition) => partition.outcomesOf(name))
@@ -149,7 +154,7 @@ export class Instance {
     return { kind: 'addPartitions', transactionalId: '', ...identity, partitions, raisesEpoch } as const
   }
 
-  /** What the leader of the partition does. */
+  /** Handles a batch as the partition's leader would. */
   private send(
     partition: number,
     batch: ProducerIdentity & { readonly baseSequence: number },
@@ -185,7 +190,10 @@ export class Instance {
     this.use(answer)
   }
 
-  /** Gives the transaction up. Its outcome is not known, and the next one needs a new epoch. */
+  /**
+   * Abandons the transaction unless the error is retriable. Its outcome is then unknown, and the next transaction needs
+   * a new epoch.
+   */
   private failed(error: ErrorCode): void {
     if (RETRIABLE.has(error)) return
     this.initializes = true

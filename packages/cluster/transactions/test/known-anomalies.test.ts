@@ -10,7 +10,8 @@ const { NONE, CONCURRENT_TRANSACTIONS, INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE
 const NOW = 1_000_000
 const YEAR = 365 * 86_400 * SECOND
 
-// Sequences that have gone wrong in other brokers. Those that need several nodes run in the simulator, which draws them at random.
+// Event sequences that have caused bugs in other brokers. Cases that need several nodes are covered by the simulator's
+// random runs.
 
 describe('a request that arrives late', () => {
   test.each([true, false])('cannot end the next transaction (commit: %s), whose own end decides', (commit) => {
@@ -189,7 +190,7 @@ describe('the coordinator', () => {
     (wrongMs) => {
       const coordinator = new Coordinator()
       const producer = coordinator.init()
-      // The time for timeouts starts with the wrong clock, and follows the right one slowly.
+      // The timeout clock starts from the wrong wall time, and converges to the right one only slowly.
       coordinator.nowMs += wrongMs
       coordinator.failOver()
       coordinator.wrongMs = -wrongMs

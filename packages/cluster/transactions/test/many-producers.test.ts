@@ -10,13 +10,13 @@ const MINUTE_MS = 60_000
 const DAY_MS = 86_400_000
 const NOW = 100 * DAY_MS
 
-/** Numbers below a bound, the same in each run. */
+/** Returns a deterministic generator of random integers below a given bound. */
 function dice(): (below: number) => number {
   let state = 1
   return (below) => (state = (state * 48_271) % 0x7fff_ffff) % below
 }
 
-/** A hundred producers a day for thirty days, each with one batch. */
+/** Builds the state after thirty days with a hundred new producers a day, each writing one batch. */
 function month({ isLeader = false, timestampOf = (ms: number): number => ms } = {}): ProducerStates {
   const states = new ProducerStates()
   for (let id = 0; id < 3000; id++) {

@@ -3,7 +3,7 @@ import { type AppendedBatch, ProducerStates, type TransactionMarkers } from '../
 import { batch, marker } from './batches.ts'
 
 export interface Written {
-  /** The transaction that the client meant; null for a marker. */
+  /** The name of the client's transaction, or null for a marker. */
   readonly transaction: string | null
   readonly batch: AppendedBatch
 }
@@ -46,7 +46,7 @@ export class Partition {
       this.write({ transaction: null, batch: ended })
   }
 
-  /** What has become of a transaction here: for each of its batches, whether it was committed. */
+  /** Returns, for each of a transaction's batches in this partition, whether it was committed. */
   outcomesOf(transaction: string): boolean[] {
     return this.log.flatMap((written, at) => {
       if (written.transaction !== transaction) return []

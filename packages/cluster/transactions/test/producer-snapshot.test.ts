@@ -39,7 +39,7 @@ function load(bytes: Uint8Array): ProducerStates {
   return ProducerStates.load(bytes, 194, crc32c)
 }
 
-/** Whether a snapshot is refused with a DecodeError, or read and written again without a difference. */
+/** Whether a snapshot is either rejected with a `DecodeError` or survives a round trip unchanged. */
 function loadedOrRefused(bytes: Uint8Array): boolean {
   try {
     const states = load(bytes)

@@ -304,7 +304,7 @@ describe('inactive producers', () => {
     const states = new ProducerStates()
     states.replay(batch({ producerId: 1, maxTimestamp: NOW - 99 }))
     states.replay(batch({ producerId: 2, maxTimestamp: NOW * 1000 }))
-    // Its clock was late, or it writes old timestamps.
+    // This producer's clock was behind, or it writes old timestamps.
     states.replay(batch({ producerId: 3, maxTimestamp: 5 }))
     expect(states.expire(NOW, 100)).toBe(0)
     expect(states.expire(NOW + 99, 100)).toBe(1)

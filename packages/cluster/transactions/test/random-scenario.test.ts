@@ -1,5 +1,5 @@
-// Lets instances of an application use one transactional id while requests and answers are lost and repeated, transactions time out, clocks jump, epochs end, and
-// coordinators change between any two steps.
+// Several application instances share one transactional ID. Between any two steps, messages can be lost or duplicated,
+// transactions can time out, clocks can jump, epochs can run out, and the coordinator can change.
 import * as fc from 'fast-check'
 import { expect, inject, test } from 'vitest'
 import { type Step, TransactionScenario } from './transaction-scenario.ts'

@@ -11,7 +11,7 @@ import {
 import { type Asked, Instance, type Network, TIMEOUT_MS } from './instance.ts'
 import { Partition } from './partition.ts'
 
-/** One event. `fate` decides what happens to the request or its answer. */
+/** One event of the scenario. `fate` decides what happens to its request or response. */
 export interface Step {
   readonly kind: 'act' | 'start' | 'mark' | 'late' | 'wait' | 'failOver' | 'ids'
   readonly at: number
@@ -30,13 +30,13 @@ interface Marking {
 }
 
 /**
- * A transactional id with its coordinators, three partitions, and the instances of an application that use it one after the other, on a network that loses and
- * repeats requests and answers.
+ * Simulates one transactional ID with its coordinators, three partitions, and the application instances that use it in
+ * turn. The network loses and duplicates requests and responses.
  */
 export class TransactionScenario implements Network {
   readonly partitions = [0, 1, 2].map((index) => new Partition(index))
   readonly instances: Instance[] = []
-  /** Requests that arrive once more, when nobody waits for their answers. */
+  /** Duplicate requests that are delivered later, when nobody is waiting for the response. */
   private readonly late: (() => unknown)[] = []
   private readonly log = new Map<string, CoordinatorRecord>()
   private markings: Marking[] = []
@@ -50,7 +50,7 @@ export class TransactionScenario implements Network {
   private hasProducerIds = true
   private fault: Step['fate'] = 'answered'
 
-  /** The id has used up all epochs but `epochsLeft`. */
+  /** Starts with a producer ID that has only `epochsLeft` epochs remaining. */
   constructor(epochsLeft: number, raisesEpoch: boolean) {
     const producerEpoch = 32_766 - epochsLeft
     const state = { producerId: 3999, producerEpoch, timeoutMs: TIMEOUT_MS, status: 0, partitions: null }
@@ -77,7 +77,7 @@ export class TransactionScenario implements Network {
     else this.hasProducerIds = at % 4 !== 0
   }
 
-  /** No more faults: the transaction ends, and the last instance can go on. */
+  /** Stops all faults, and checks that the transaction ends and the last instance can continue. */
   end(): void {
     this.fault = 'answered'
     this.hasProducerIds = true
@@ -101,17 +101,18 @@ export class TransactionScenario implements Network {
     if (fault === 'request lost') return null
     const handle = (sender?: Instance): unknown => {
       const others = newInstance === undefined ? [] : this.instances.filter((one) => one !== sender)
-      // Whoever asks without an identity replaces all others, even with a request that was delayed.
+      // An InitProducerId without an identity fences all other instances, even if it is a delayed duplicate.
       for (const one of others) one.mayBeFenced = true
       const answer = this.verify(asked)
       if ((answer as { readonly error: ErrorCode } | null)?.error !== ErrorCode.NONE) return answer
       for (const one of others) one.isReplaced = true
-      // It may have been replaced by an earlier request of its own.
+      // Reset the flag, which a delayed duplicate of the sender's own request may have set.
       if (sender !== undefined) sender.isReplaced = false
       return answer
     }
     const answer = handle(newInstance)
-    // Clients with one epoch for many transactions are exposed to late commits, as with Kafka.
+    // Do not duplicate EndTxn for clients that keep their epoch. As in Kafka, they have no protection against a late
+    // commit.
     if (fault === 'repeated later' && (this.raisesEpoch || asked.kind !== 'endTransaction'))
       this.late.push(() => handle())
     return fault === 'answer lost' ? null : answer
@@ -168,7 +169,7 @@ export class TransactionScenario implements Network {
     if (!isKnown) this.markings.push({ markers, coordinatorEpoch, left })
   }
 
-  /** One marker arrives at its partition. Those of an earlier coordinator can still arrive, too. */
+  /** Delivers one marker to its partition. It may come from an earlier coordinator. */
   private mark(at: number): void {
     const marking = this.markings[at % Math.max(this.markings.length, 1)]
     if (marking === undefined) return
@@ -198,7 +199,10 @@ export class TransactionScenario implements Network {
     this.ofTick.push(...responses)
   }
 
-  /** What a tick says may have to wait for records of other transactional ids, but comes before all later answers. */
+  /**
+   * Delivers the responses of earlier ticks. They may be delayed by records of other transactional IDs, but must
+   * precede all later responses.
+   */
   private answerTick(): void {
     for (const { reply, response } of this.ofTick.splice(0)) (reply as (response: unknown) => void)(response)
   }

@@ -40,7 +40,7 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.constant({ kind: 'expire' as const }) },
 )
 
-/** A snapshot that is under way, and the state that it must have. */
+/** A snapshot that is being encoded, and the state that it must contain. */
 interface Encoding {
   readonly steps: Steps<Uint8Array[]>
   readonly endOffset: number
@@ -160,7 +160,10 @@ export class TwoReplicas {
     this.model.staged = []
   }
 
-  /** Does one step of a snapshot. A finished one must have the state of its beginning, whatever has happened since. */
+  /**
+   * Runs one step of snapshot encoding. The finished snapshot must hold the state as of its start, whatever has
+   * happened since.
+   */
   private encode(): void {
     const { leader } = this
     if (this.encoding === null) {
@@ -177,7 +180,8 @@ export class TwoReplicas {
     const loaded = new ProducerStates()
     for (const source of this.chain) runSteps(loaded.loadInSteps(source, continueCrc32c))
     const content = contentOf(loaded)
-    // An increment does not say who has expired, just like the log.
+    // Like the log, an increment does not record expirations, so compare only the transactions once a producer has
+    // expired.
     if (this.expired && isIncrement) assert.deepEqual(content.transactions, expected.transactions)
     else assert.deepEqual(content, expected)
     if (isIncrement) this.seen.increments++
@@ -208,7 +212,7 @@ export class TwoReplicas {
     return undone ? states : this.rebuilt()
   }
 
-  /** The high watermark rises; some batches stay above it. */
+  /** Raises the high watermark, leaving the last few batches above it. */
   private settle(above: number): void {
     const offset = this.model.log.at(-above - 1)?.baseOffset ?? 0
     this.settledTo = Math.max(this.settledTo, offset)
@@ -216,8 +220,8 @@ export class TwoReplicas {
   }
 
   private restart(choice: number): void {
-    // The log does not contain expirations, so an expired producer is back after a restart. The model does not support
-    // this.
+    // Skip the restart if a producer has expired. The log does not record expirations, so that producer would come
+    // back, which the model does not support.
     if (this.expired) return
     this.model.staged = []
     this.giveUpEncoding()
@@ -227,7 +231,7 @@ export class TwoReplicas {
     this.leader.dropStaged()
   }
 
-  /** Loads one of the snapshots, or reads only the log. */
+  /** Rebuilds the state from a chosen snapshot and the log, or from the log alone. */
   private rebuilt(choice = 0): ProducerStates {
     const ends = [...this.files.keys()].filter((end) => end <= this.end)
     const end = ends[choice % (ends.length + 1)]
@@ -239,7 +243,7 @@ export class TwoReplicas {
     return states
   }
 
-  /** No batch is written for the expiration time. Producers with an open transaction must stay. */
+  /** Lets the expiration time pass without writes. Producers with an open transaction must not expire. */
   private expire(): void {
     if (!this.forgets || this.model.staged.length > 0) return
     for (const states of [this.leader, this.follower]) assert.equal(states.expire(this.nowMs, EXPIRATION_MS), 0)

@@ -4,7 +4,10 @@ import { expect, inject, test } from 'vitest'
 import { UnknownProducers, ProducerStates } from '../src/index.ts'
 import { batch } from './batches.ts'
 
-/** What becomes of a request: the replica refuses it before the check, the write fails after it, or it is written if the check accepts it. */
+/**
+ * What happens to a request: it is refused before the sequence check, its write fails after the check, or the check
+ * alone decides.
+ */
 type Fate = 'refused' | 'not written' | 'checked'
 
 class Leader {
@@ -12,7 +15,7 @@ class Leader {
   readonly first = new UnknownProducers()
   readonly written: number[] = []
 
-  /** The producers write, and then expire in this order. */
+  /** Makes each producer write a batch and then expire, in the given order. */
   forget(...producerIds: readonly number[]): void {
     for (const producerId of producerIds) {
       this.states.appended(batch({ producerId, baseSequence: 0 }), 0)
@@ -52,7 +55,7 @@ test('whichever batches are refused, a producer with five in flight writes all i
       for (let round = 0; round < faults.length + 3; round++) {
         if (round === markedIn && round < faults.length) leader.mark()
         const open = all.filter((sequence) => !leader.written.includes(sequence))
-        // The first ones come before the replica exists.
+        // In the first round, skip `unseen` batches, as if they were sent before the replica existed.
         for (const sequence of open.slice(round === 0 ? unseen : 0)) {
           const error = leader.send(sequence, faults[5 * round + sequence - start])
           expect([sequence, error]).not.toEqual([open[0], ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER])

@@ -6,25 +6,28 @@ import type { BrokerRequests } from '../coordinators/runtime/broker-requests.ts'
 
 const COMMON = { key: 10_010, versions: [0, 0], flexible: 0 } as const
 const BackupCallApi = api(
-  // An empty method asks for the outcome of an earlier call.
+  // A request with an empty `method` polls for the outcome of an earlier call.
   message({ ...COMMON, name: 'BackupCallRequest', fields: { callId: uuid, method: string, json: bytes } }),
   message({ ...COMMON, name: 'BackupCallResponse', fields: { json: bytes } }),
 )
-/** Half of the timeout of requests between brokers. */
+/** How long a poll waits for the outcome: half the timeout of inter-broker requests. */
 const POLL_US = 5_000_000
 const MAX_PENDING = 64
 
 /** The state of the cluster's restore points. */
 export interface BackupStatus {
-  /** The wall time of the newest point; null if none is known. */
+  /** The wall-clock time of the newest restore point, or null if none is known. */
   readonly pointAt: number | null
-  /** Since that point, or since the last check that nothing had changed. Without a point, since the broker started. */
+  /**
+   * The time since the newest restore point was taken or last found to be current. If there is no point, the time since
+   * the broker started.
+   */
   readonly ageMs: number
   readonly intervalMs: number
-  /** Why the last attempt to take a point or to remove expired ones has failed. */
+  /** Why the last attempt to take a restore point or remove expired points failed, or null. */
   readonly failure: string | null
   readonly uncoveredTopics: number
-  /** The size of the newest point's records, without those in the remote tier. */
+  /** The size of the records in the newest restore point, excluding those in the remote tier. */
   readonly bytes: number
   readonly closedTopics: readonly { readonly name: string; readonly state: 'deleting' | 'undeleting' | 'restoring' }[]
 }
@@ -37,22 +40,28 @@ export interface TakenPoint extends ListedPoint {
   readonly uncoveredTopics: number
 }
 
-/** The calls between brokers. */
+/** The inter-broker calls for restore points. */
 export interface BackupCalls extends CutCalls {
-  /** Says what sweeps have to keep, and which deleted topics no point refers to. */
+  /**
+   * Tells a broker which tiered data its sweeps must keep, and which deleted topics it may purge because no restore
+   * point refers to them.
+   */
   protect(request: { kept: readonly KeptHeads[]; purgeable: readonly Uuid[] }): Promise<void>
   announce(status: BackupStatus): Promise<void>
-  /** To the taker: the outcome of its next attempt. */
+  /** Requests a restore point from the broker that takes them, and returns the outcome of its next attempt. */
   take(request: null): Promise<TakenPoint>
   progress(request: null): Promise<string>
 }
 
 type Outcome = { readonly result?: unknown; readonly error?: Pick<IoError, 'code' | 'message'> } | 'pending'
 
-/** The code of a `BackupError` for records that were gone before their upload. A new cut does not have them. */
+/**
+ * The `BackupError` code for records that were deleted before they could be uploaded. The next attempt will not include
+ * them.
+ */
 export const RECORDS_GONE = 'ECLOSED'
 
-/** Why there is no restore point now. `code` is that of the store's error, if that was the cause. */
+/** A failure to take a restore point. If the object store caused it, `code` is the store's error code. */
 export class BackupError extends Error {
   readonly code: IoError['code']
 
@@ -67,7 +76,10 @@ export class BackupError extends Error {
   }
 }
 
-/** A call may take any time, as long as the other broker answers its polls. */
+/**
+ * Returns a function that calls other brokers. A call has no time limit as long as the other broker keeps responding to
+ * polls.
+ */
 export function backupCaller(world: Pick<World, 'random'>, requests: BrokerRequests): BrokerCall<BackupCalls> {
   const call = async (brokerId: number, method: string, request: unknown): Promise<unknown> => {
     const callId = randomUuid(world.random)
@@ -91,7 +103,7 @@ export function serveBackupCalls(
   requests: BrokerRequests,
   calls: BackupCalls,
 ): void {
-  // The calls that were answered as pending, until their callers poll again.
+  // Calls that were still running at the last poll. They are kept until the caller polls again.
   const pending = new Map<Uuid, Promise<Outcome>>()
   const run = async (method: string, request: unknown): Promise<Outcome> => {
     try {

@@ -32,11 +32,14 @@ import { PointTaker } from './point-taker.ts'
 
 const TICK_MS = 250
 const MAX_COLLECTION_INTERVAL_MS = 600_000
-/** A requested point is retried for this long after its first failure. */
+/** How long an explicitly requested restore point is retried after its first failure. */
 const REQUEST_RETRY_MS = 30_000
-/** A request outlasts a dropped cut that has uploaded this much. */
+/**
+ * A failed attempt that uploaded at least this much counts as progress, so pending requests keep waiting instead of
+ * failing.
+ */
 const PROGRESS_BYTES = 256 * 2 ** 20
-/** Elections drop cuts all the time, so only this many failures in a row are logged. */
+/** Failures are logged only after this many in a row, because leader elections routinely abort an attempt. */
 const LOGGED_STREAK = 7
 const SHUTDOWN_MS = 3000
 const MAX_CLOSED_TOPICS = 20
@@ -50,9 +53,12 @@ export interface BackupsDeps {
   readonly clock: TrustedClock
 }
 
-/** A broker's part in restore points. The active broker with the lowest ID is the taker, which schedules them. */
+/**
+ * Handles restore points on one broker. The active broker with the lowest ID, called the taker, schedules them for the
+ * whole cluster.
+ */
 export class Backups {
-  /** Failed attempts of this broker as the taker. */
+  /** How many of this broker's attempts to take or expire restore points have failed. */
   failures = 0
   private readonly world: World
   private readonly deps: BackupsDeps
@@ -61,7 +67,7 @@ export class Backups {
   private readonly cuts: LocalCuts
   private readonly refresh: MetadataRefresh
   private taker: PointTaker | null = null
-  /** They wait for the next attempt. */
+  /** The requests for a restore point that are waiting for the next attempt. */
   private requests: PromiseWithResolvers<TakenPoint>[] = []
   private working: Promise<void> = Promise.resolve()
   private attemptedMs = -Infinity
@@ -69,9 +75,12 @@ export class Backups {
   private failureStreak = 0
   private failure: string | null = null
   private collectionFailure: string | null = null
-  /** `currentMs` is the monotonic time at which the newest point last had the state of the cluster. */
+  /**
+   * The newest restore point. `currentMs` is the last monotonic time at which it was known to match the cluster's
+   * state.
+   */
   private newest: Pick<BackupStatus, 'pointAt' | 'bytes'> & { readonly currentMs: number }
-  /** The last announcement, and the brokers that it was sent to. */
+  /** The last announced status and its recipients, serialized so that an unchanged status is not resent. */
   private announced = ''
 
   constructor(world: World, deps: BackupsDeps) {
@@ -86,7 +95,10 @@ export class Backups {
     this.newest = { pointAt: null, bytes: 0, currentMs: this.nowMs }
   }
 
-  /** Takes part in the cluster's restore points. Call it before the broker starts, so that no sweep removes what they refer to. */
+  /**
+   * Enables restore points. Call it before the broker starts, so that no sweep deletes objects that a restore point
+   * needs.
+   */
   enable(): void {
     const { tiering, requests } = this.deps
     tiering.protection.enable()
@@ -100,11 +112,11 @@ export class Backups {
   }
 
   start(): void {
-    // It ends when the bucket is closed.
+    // The loop rejects when the bucket is closed at shutdown.
     this.run().catch(() => undefined)
   }
 
-  /** Before a shutdown the taker takes a last point, if that is possible within a few seconds. */
+  /** If this broker takes the restore points, spends up to a few seconds on a final one before shutdown. */
   async flush(): Promise<void> {
     if (this.taker !== null)
       await Promise.race([this.enqueue(() => this.attempt()), this.bucket.sleep(SHUTDOWN_MS)]).catch(() => undefined)
@@ -132,14 +144,14 @@ export class Backups {
     }
   }
 
-  /** Why no point can have the records of this topic; null if one can. */
+  /** Returns the reason why restore points cannot include this topic's records, or null if they can. */
   blockerFor(topic: string): string | null {
     const { image } = this.deps.membership
     if (isCovered(image, topic, { coversAll: coversAllTopics(image, this.properties()) })) return this.unavailableReason
     return isLoading(image, topic) ? 'its restore has not ended' : 'restore points do not cover it (backup.enable)'
   }
 
-  /** Resolves when a point whose cut is after this call is complete. It works on any broker. */
+  /** Takes a restore point that includes everything committed before this call. It can be called on any broker. */
   async takePoint(onProgress: (progress: string) => void = () => undefined): Promise<TakenPoint> {
     for (let deadlineMs = Infinity; ; await this.bucket.sleep(2 * TICK_MS))
       try {
@@ -197,7 +209,10 @@ export class Backups {
     this.announce()
   }
 
-  /** A taker that only cannot reach the controller or the bucket keeps the progress of its uploads. */
+  /**
+   * Returns the `PointTaker` if this broker should take restore points. The instance survives controller and bucket
+   * outages, so upload progress is kept.
+   */
   private updateRole(): PointTaker | null {
     const { tiering, membership, clock, config } = this.deps
     const { owner } = tiering.ownership
@@ -250,7 +265,8 @@ export class Backups {
     if (cut?.isOverdue !== true) this.failures++
     const hasAdvanced = cut !== null && (cut.isOverdue || cut.uploadedBytes >= PROGRESS_BYTES)
     this.failureStreak = hasAdvanced ? 0 : this.failureStreak + 1
-    // A pause would make the next upload longer, and so more likely to lose records, too.
+    // Retry immediately in these cases. Waiting would make the next upload longer, and so more likely to lose records
+    // to deletion.
     this.attemptedMs = hasAdvanced || code === RECORDS_GONE ? -Infinity : this.nowMs
     if (hasAdvanced) log.info({ progress: cut.progress }, 'the upload for a restore point continues with a new cut')
     if (this.failureStreak === LOGGED_STREAK)
@@ -262,7 +278,7 @@ export class Backups {
       await taker.collectGarbage()
       this.collectionFailure = null
     } catch (error) {
-      // Whatever keeps points from being taken is reported already.
+      // Do not log if taking restore points is failing too, because that failure is already reported.
       if (this.collectionFailure === null && this.failure === null)
         this.world.log.warn({ error }, 'cannot remove expired restore points; retrying')
       this.failures++
@@ -284,7 +300,8 @@ export class Backups {
 
   private adopt({ pointAt, bytes, ageMs, failure }: BackupStatus): void {
     if (this.taker !== null) return
-    // A taker that has just started may not be able to read the bucket.
+    // Keep the known restore point if the announcement has none: a broker that has just taken over may be unable to
+    // read the bucket.
     if (pointAt !== null) this.newest = { pointAt, bytes, currentMs: this.nowMs - ageMs }
     this.failure = failure
     this.collectionFailure = null
@@ -297,7 +314,7 @@ export class Backups {
     if (this.takerId !== nodeId) throw new BackupError(`broker ${nodeId} no longer takes the restore points`)
   }
 
-  /** Why this cluster takes no points, whichever broker is asked. */
+  /** The cluster-wide reason why restore points cannot be taken, or null. */
   private get unavailableReason(): string | null {
     const { ownership } = this.deps.tiering
     const outdated = outdatedBrokers(this.deps.membership.image)
@@ -312,7 +329,10 @@ export class Backups {
     return active.length === 0 ? -1 : Math.min(...active.map(({ id }) => id))
   }
 
-  /** An operator who has asked for more frequent snapshots gets points as often. */
+  /**
+   * The interval between restore points: `backup.interval.ms`, or the snapshot interval if the operator set a shorter
+   * one.
+   */
   private get intervalMs(): number {
     const snapshots = this.deps.config.properties.get('remote.log.snapshot.interval.ms')
     return Math.min(this.setting('backup.interval.ms'), snapshots === undefined ? Infinity : parseInteger(snapshots))

@@ -14,9 +14,9 @@ import { BackupError } from './backup-calls.ts'
 import { isCovered } from './coverage.ts'
 
 const NOTES_PER_CALL = 1000
-/** Small, because a point has only the parts that differ from its base. */
+/** Metadata image parts are kept small, because a restore point stores only the parts that differ from its base. */
 const RECORDS_PER_IMAGE_PART = 200
-/** Compaction waits for a cut, so a long upload continues with a new one. */
+/** The time limit for one cut. A cut holds up compaction, so a longer upload continues with a new cut. */
 const MAX_CUT_US = 300_000_000
 const KEEP_ALIVE_MS = 10_000
 
@@ -27,17 +27,20 @@ export interface ClusterCutDeps {
   readonly writer: PointWriter
   readonly brokers: readonly number[]
   readonly coversAll: boolean
-  /** Resolves once the image has all that the controller has decided until now. */
+  /** Resolves once the metadata image includes everything that the controller has committed so far. */
   refreshImage(): Promise<void>
 }
 
 /**
- * One attempt at a cut. Each high watermark stands still from its note until all are noted, so the notes describe one instant. The metadata
- * is read after that instant: if it still has the noted leader epoch, no other leader has acknowledged anything before it.
+ * One attempt at a cut: a consistent snapshot of the offsets of all partitions.
+ *
+ * Leaders record their high watermarks and freeze them until all brokers have done so, so the offsets describe one
+ * instant. The metadata is read afterwards. If it still has the recorded leader epochs, no other leader can have
+ * acknowledged records before that instant.
  */
 export class ClusterCut {
   uploadedBytes = 0
-  /** The cut was dropped only because its upload took long. */
+  /** Whether the cut was abandoned only because its upload exceeded the time limit. */
   isOverdue = false
   private readonly world: Pick<World, 'clock' | 'random'>
   private readonly deps: ClusterCutDeps
@@ -104,13 +107,17 @@ export class ClusterCut {
     return led
   }
 
-  /** Never rejects, so that the next cut begins only when all uploads of this one have ended. */
+  /**
+   * Uploads one broker's logs. It records failures instead of rejecting, so that all uploads finish before the next cut
+   * begins.
+   */
   private async upload(brokerId: number, notes: readonly LogSummary[]): Promise<void> {
     const { bucket, call, writer } = this.deps
     let previous: LogSummary | undefined
     const check = (next: LogRange): void => {
       const note = this.notes.get(partitionIdKey(next))
-      // A compacted log that spans packs is not interrupted, because its upload might have to begin again.
+      // Do not stop in the middle of a compacted log that spans several packs, because its upload might have to start
+      // over.
       if (note !== previous || note?.isCompacted !== true) this.check()
       previous = note
     }
@@ -126,13 +133,14 @@ export class ClusterCut {
     } catch (error) {
       this.failure ??= BackupError.from(error)
     }
-    // Until the other brokers have finished, a purge above the cut would make the next one upload such a log again.
+    // Keep large compacted logs pinned until the other brokers finish. If compaction purged records above the cut, the
+    // next cut would have to upload those logs again.
     if (notes.some(({ isCompacted, localBytes }) => isCompacted && localBytes > LIMITS.packBytes))
       this.keepPinned(brokerId).catch(() => undefined)
     else this.end(brokerId)
   }
 
-  /** A broker ends a cut of which it hears nothing. */
+  /** Sends keep-alives until the cut ends, because a broker releases a cut that has been idle for too long. */
   private async keepPinned(brokerId: number): Promise<void> {
     const { bucket, call } = this.deps
     for (;;) {
@@ -149,7 +157,7 @@ export class ClusterCut {
     throw new BackupError(`the upload has not caught up yet (${this.progress})`)
   }
 
-  /** A broker that misses this call ends the cut by itself. */
+  /** Tells a broker to end the cut. Errors are ignored, because the broker also ends it after an idle timeout. */
   private end(brokerId: number): void {
     this.deps.call(brokerId, 'end', { cut: this.id }).catch(() => undefined)
   }

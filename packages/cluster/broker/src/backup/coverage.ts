@@ -3,17 +3,23 @@ import { type ClusterImage, wasCreatedWithBackups, topicClosure, topicSource, br
 import { parseBoolean, type Properties } from '@millrace/settings'
 import type { BackupStatus } from './backup-calls.ts'
 
-/** Whether untiered topics without a setting of their own are covered. An upgrade must not begin to upload them unasked. */
+/**
+ * Whether restore points include untiered topics that do not set `backup.enable`. An upgrade must not start uploading
+ * them without an opt-in.
+ */
 export function coversAllTopics(image: ClusterImage, brokerProperties: Properties): boolean {
   const value = brokerProperties.get('log.backup.enable')
   return value === undefined ? wasCreatedWithBackups(image) : parseBoolean(value)
 }
 
-/** Whether restore points have the records of a topic. One that is being restored is incomplete. */
+/**
+ * Whether restore points include a topic's records. A topic that is being restored is excluded, because it is
+ * incomplete.
+ */
 export function isCovered(image: ClusterImage, topic: string, { coversAll }: { coversAll: boolean }): boolean {
   if (isInternalTopic(topic) || topic === SCHEMAS_TOPIC) return true
   if (topicSource(image, image.topicByName(topic)?.id ?? '') !== null) return false
-  // Records that wait for a topic are a part of it.
+  // A schedule topic uses the settings of its target topic.
   const configs = image.configs({ kind: 'topic', name: scheduleTarget(topic) ?? topic })
   const own = configs.get('backup.enable')
   return own === undefined
@@ -26,7 +32,10 @@ export function countUncovered(image: ClusterImage, brokerProperties: Properties
   return [...image.topics.values()].filter(({ name }) => !isCovered(image, name, coverage)).length
 }
 
-/** The topics that accept no records until a command has ended, without the companions that open with their owner. */
+/**
+ * Returns the topics that reject writes until a restore or deletion finishes. Companion topics are omitted, because
+ * they reopen with their main topic.
+ */
 export function closedTopics(image: ClusterImage): BackupStatus['closedTopics'] {
   const ids = new Set([...image.table('restoreTopicSource').keys(), ...image.table('topicDeletion').keys()])
   return [...ids].flatMap((topicId): BackupStatus['closedTopics'] => {
@@ -40,17 +49,17 @@ export function closedTopics(image: ClusterImage): BackupStatus['closedTopics'] 
   })
 }
 
-/** The brokers that take part in a cut. */
+/** Returns the unfenced brokers, all of which take part in a restore point. */
 export function unfencedBrokers({ brokers }: ClusterImage): number[] {
   return [...brokers.values()].filter(({ fenced }) => !fenced).map(({ id }) => id)
 }
 
-/** The brokers that keep the cluster from taking restore points. */
+/** Returns the brokers whose release does not support restore points. While there are any, no points can be taken. */
 export function outdatedBrokers(image: ClusterImage): number[] {
   return brokersWithout(image, 'restorePoints')
 }
 
-/** Values that differ whenever the metadata that a restore brings back has changed. Compare them by identity. */
+/** Returns a list of values for detecting changes to the restorable metadata. Compare its elements by identity. */
 export function* metadataMarks(image: ClusterImage): Steps<unknown[]> {
   const marks: unknown[] = []
   for (const chunk of toChunks(eachMark(image), 10_000)) {
@@ -60,7 +69,7 @@ export function* metadataMarks(image: ClusterImage): Steps<unknown[]> {
   return marks
 }
 
-/** An image replaces the objects that change, so their identities are enough. */
+/** The image replaces an object whenever it changes, so object identity is enough to detect a change. */
 function* eachMark(image: ClusterImage): Iterable<unknown> {
   for (const { id, partitions } of image.topics.values()) yield* [id, partitions.length]
   for (const kind of ['topic', 'group', 'broker'] as const) yield* image.configured(kind).values()

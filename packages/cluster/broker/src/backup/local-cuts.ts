@@ -27,16 +27,22 @@ import type { BrokerTiering } from '../tiering/broker-tiering.ts'
 import { BackupError, RECORDS_GONE } from './backup-calls.ts'
 import { isCovered } from './coverage.ts'
 
-/** The longest that producers wait if the taker fails during a cut, plus a little for each replica. */
+/**
+ * How long high watermarks stay frozen, blocking producers, if the coordinating broker fails during a cut. A little is
+ * added per replica.
+ */
 const HOLD_US = 500_000
 const HOLD_US_PER_REPLICA = 10
-/** The longest that deleted segments wait for their upload: a minute more than a cut normally may take. */
+/** How long deleted segments are kept so that they can still be uploaded: one minute more than a cut's time limit. */
 const RETENTION_WAIT_US = 360_000_000
-/** A cut ends if its taker is silent for this long. */
+/** A cut is abandoned if the coordinating broker sends nothing for this long. */
 const IDLE_US = 30_000_000
 const READ_TIMEOUT_US = 30_000_000
 const REPLICAS_PER_TURN = 5000
-/** After more leader epochs than this between two points, a log is uploaded again. */
+/**
+ * How many recent leader epochs are recorded per log. If more pass between two restore points, the log is uploaded
+ * again.
+ */
 const NOTED_EPOCHS = 16
 
 export interface LocalCutsDeps {
@@ -49,19 +55,24 @@ export interface LocalCutsDeps {
 
 interface LocalCut {
   readonly id: Uuid
-  /** The pins share it, so one assignment frees all high watermarks. */
+  /** Shared by all pinned replicas, so that clearing one flag unfreezes all high watermarks. */
   readonly hold: { isActive: boolean }
   readonly pinned: BrokerReplica[]
   readonly notes: LogSummary[]
   readonly packs: Map<string, Uint8Array>
-  /** The memory of stored packs. A new buffer for each pack would cause a full garbage collection. */
+  /**
+   * The buffers of uploaded packs, kept for reuse. Allocating a buffer per pack would trigger full garbage collections.
+   */
   readonly freeBuffers: Uint8Array[]
   readonly holdTimer: Timer
   idleTimer: Timer | null
   runningCalls: number
 }
 
-/** This broker's part of a cut: it holds and notes the high watermarks that it leads, and uploads what the taker asks for. */
+/**
+ * This broker's part in taking a restore point. It freezes and records the high watermarks of the partitions that it
+ * leads, and uploads the requested log ranges.
+ */
 export class LocalCuts {
   uploadedBytes = 0
   readonly calls: CutCalls = {
@@ -103,7 +114,7 @@ export class LocalCuts {
     cut.idleTimer?.cancel()
     const trimmed = cut.pinned.filter(({ pin, log }) => pin !== null && log.logStart > pin.tailOffset)
     for (const replica of cut.pinned) replica.pin = null
-    // It ends when the broker stops.
+    // This rejects when the broker stops, which is safe to ignore.
     this.forEachSliced(trimmed, LIMITS.replicasPerTurn, (replica) => replica.dropUnpinned()).catch(() => undefined)
   }
 
@@ -115,7 +126,7 @@ export class LocalCuts {
     await this.forEachLeader(coverage, ({ machine, logStart, tierHead }) => {
       count++
       epochs += machine.leaderEpoch
-      // Within a leader epoch these only rise.
+      // These values only increase within a leader epoch, so their sum changes whenever any of them does.
       offsets = (offsets + machine.highWatermark + logStart + (tierHead?.version ?? 0)) % 2 ** 50
     })
     this.preparedCount = count
@@ -165,7 +176,7 @@ export class LocalCuts {
     return cut.notes.length
   }
 
-  /** Returns whether the hold was still active. */
+  /** Unfreezes the high watermarks. Returns false if they had already been released. */
   private release(cut: LocalCut): boolean {
     if (!cut.hold.isActive) return false
     cut.hold.isActive = false
@@ -189,7 +200,10 @@ export class LocalCuts {
     return extents
   }
 
-  /** Rejects unless the log still has what it had at the cut. Its leadership may have moved. */
+  /**
+   * Reads a range for upload. Rejects if the log has lost those records since the cut. This broker need not still be
+   * the leader.
+   */
   private async read(cut: LocalCut, range: LogRange, memory: ReadMemory): Promise<LogSlice> {
     const replica = this.deps.slots.local(range.topicId, range.partition)
     const unchanged = (): BrokerReplica => {
@@ -213,7 +227,9 @@ export class LocalCuts {
     return slice
   }
 
-  /** Even a cached read completes in a later turn, so that uploads never hold up clients. */
+  /**
+   * Reads from the log. Even a cache hit completes in a later event loop turn, so that uploads never starve clients.
+   */
   private readLog(
     log: BrokerReplica['log'],
     { from, below }: LogRange,
@@ -259,7 +275,10 @@ export class LocalCuts {
     return this.cut
   }
 
-  /** Rejects at a covered partition whose high watermark may be below what an earlier leader has acknowledged. */
+  /**
+   * Visits each backed-up partition that this broker leads. Rejects if a high watermark may still be below what a
+   * previous leader acknowledged.
+   */
   private forEachLeader(coverage: { coversAll: boolean }, visit: (replica: BrokerReplica) => void): Promise<void> {
     const { slots, image, brokerId } = this.deps
     let last = { topic: '', isCovered: false }
@@ -289,7 +308,7 @@ export class LocalCuts {
 
 const NO_SLICE: LogSlice = { parts: [], bytes: 0, nextOffset: 0 }
 
-/** Each read overwrites the result of the previous one. */
+/** Returns an allocator that reuses one buffer, so each read overwrites the previous result. */
 function reusedMemory(): ReadMemory {
   let buffer = new Uint8Array(0)
   return { take: (bytes) => (buffer.length < bytes ? (buffer = new Uint8Array(bytes)) : buffer.subarray(0, bytes)) }

@@ -26,7 +26,10 @@ import { countUncovered, coversAllTopics, isCovered, metadataMarks, unfencedBrok
 
 const RETENTION = ['retention.ms', 'retention.bytes', 'cleanup.policy']
 const UNFINISHED_MS = 3_600_000
-/** Points are kept this much longer while a topic is copied from one. It is limited, because the copy may have been abandoned. */
+/**
+ * Extra retention for restore points while a topic is being restored from one. It is bounded, because the restore may
+ * have been abandoned.
+ */
 const COPY_GRACE_MS = 86_400_000
 const HEADS_PER_CALL = 1000
 const PROTECTION_ENDS =
@@ -40,20 +43,23 @@ export interface PointTakerDeps {
   readonly call: BrokerCall<BackupCalls>
   /** The current settings of this broker. */
   readonly properties: () => Properties
-  /** Brings the image up to date, and rejects unless this broker is still the taker. */
+  /** Refreshes the metadata image, and rejects if this broker is no longer responsible for taking restore points. */
   readonly confirm: () => Promise<void>
 }
 
-/** Takes points and removes expired ones, never both at once. It lasts while this broker is the taker for one owner. */
+/**
+ * Takes restore points and removes expired ones, never concurrently. An instance lives until this broker loses that
+ * role or the bucket's owner changes.
+ */
 export class PointTaker {
   readonly writer: PointWriter
-  /** The running or last cut of the latest attempt. */
+  /** The cut of the latest attempt, whether running or finished. */
   cut: ClusterCut | null = null
   private readonly world: Pick<World, 'clock' | 'random' | 'log'>
   private readonly deps: PointTakerDeps
-  /** The state of the cluster shortly before the newest point. */
+  /** A fingerprint of the cluster's state just before the newest restore point, used to detect changes. */
   private marks: readonly unknown[] = []
-  /** Since when the store has refused all points, as a full one does. */
+  /** When the object store began refusing every restore point, as it does when full. Null if it accepts them. */
   private refusedSinceUs: number | null = null
 
   constructor(world: Pick<World, 'clock' | 'random' | 'log'>, deps: PointTakerDeps) {
@@ -62,7 +68,7 @@ export class PointTaker {
     this.writer = new PointWriter(deps.bucket, world, deps.owner)
   }
 
-  /** Resolves with null if nothing has changed since the newest point, unless a point is requested. */
+  /** Takes a restore point. Returns null if nothing has changed since the last one, unless `isRequested` is set. */
   async take({ isRequested }: { isRequested: boolean }): Promise<TakenPoint | null> {
     this.cut = null
     try {
@@ -84,7 +90,7 @@ export class PointTaker {
     }
   }
 
-  /** Removes what has expired, and tells the brokers what their sweeps have to keep. */
+  /** Removes expired restore points, and tells the brokers which objects their sweeps must keep. */
   async collectGarbage(): Promise<void> {
     const { bucket, owner, clock, image } = this.deps
     const { coversAll, refusedSinceUs } = this
@@ -95,7 +101,8 @@ export class PointTaker {
       takenMs > clock.wallMs() ? -1 : Math.max(0, clock.earliestMs() - Math.max(takenMs, corrected(takenMs)))
     const isCopying = [...image.topics.keys()].some((topicId) => topicSource(image, topicId) !== null)
     const keptMs = retentionMs + (isCopying ? COPY_GRACE_MS : 0)
-    // Otherwise the newest point would keep a full store full, and so prevent its own successor.
+    // If the store has been full for a whole retention period, stop protecting the newest point's data. Otherwise space
+    // for a new point would never be freed.
     const isStuck = refusedSinceUs !== null && clock.monotonicUs() - refusedSinceUs > retentionMs * 1000
     const expiry = { owner, retentionMs: keptMs, ageMs, isStoreFull: isStuck }
     const kept = await expirePoints(bucket, expiry).catch((error: unknown) => {
@@ -106,7 +113,8 @@ export class PointTaker {
     await this.protect(isStuck ? [] : kept)
     await this.writer.open()
     await this.writer.verify()
-    // This needs a permission of its own, and the bucket's lifecycle rules do the same.
+    // Ignore failures: aborting uploads needs a separate permission, and the bucket's lifecycle rules can do it
+    // instead.
     await bucket.abortUploads(POINTS_PREFIX, UNFINISHED_MS).catch(() => undefined)
     if (refusedSinceUs === null) return
     await this.writer.removeAbandoned((topicId) => {
@@ -123,7 +131,10 @@ export class PointTaker {
     return coversAllTopics(this.deps.image, this.deps.properties())
   }
 
-  /** Rejects if a cut would fail, so that no producer waits for it. */
+  /**
+   * Checks up front that a cut can succeed, so that producers are not blocked in vain. Returns a fingerprint of the
+   * cluster's state.
+   */
   private async prepare(brokers: readonly number[], coverage: { coversAll: boolean }): Promise<unknown[]> {
     const { image, bucket, call } = this.deps
     for (const { topic, partition } of image.partitionsByCondition('leaderless'))
@@ -155,7 +166,10 @@ export class PointTaker {
     }
   }
 
-  /** A broker that misses this keeps more than it has to, until the next time. */
+  /**
+   * Tells the brokers which tiered data the restore points need. A broker that misses the call just keeps extra data
+   * until the next round.
+   */
   private async protect(references: readonly References[]): Promise<void> {
     const { image, call } = this.deps
     const isReferred = (topicId: Uuid): boolean => references.some(({ tieredTopics }) => tieredTopics.has(topicId))
@@ -165,7 +179,7 @@ export class PointTaker {
       for (const partitions of toChunks(image.partitionsOf(brokerId), HEADS_PER_CALL)) {
         const kept = partitions.flatMap(({ topicId, partition }): KeptHeads[] => {
           const head = image.tierHead(topicId, partition)
-          // The next point has the current head or a later one.
+          // Also protect the current tier head, because the next restore point will refer to it or to a later one.
           return head === null
             ? []
             : [{ topicId, partition, heads: [...oldestHeads(references, { topicId, partition }), head] }]

@@ -5,7 +5,10 @@ import type { ClockCheckpoint } from './clock-trust.ts'
 import type { TrustedClock } from './trusted-clock.ts'
 
 const NAME = 'clock-checkpoint'
-/** Half the tolerance between clocks, so that a quick restart is no step. */
+/**
+ * The checkpoint interval. It is half the clock skew tolerance, so that a quick restart does not look like a clock
+ * jump.
+ */
 const INTERVAL_US = 30_000_000
 
 /** Persists the state of the trusted clock in each log directory. An outdated checkpoint only delays expiry. */
@@ -23,7 +26,10 @@ export class ClockCheckpoints {
     this.directories = directories
   }
 
-  /** Restores the newest checkpoint. Without one, as after an upgrade, the directory stamps show when the broker last ran. */
+  /**
+   * Restores the newest checkpoint. If there is none, as after an upgrade, the directory generations show when the
+   * broker last ran.
+   */
   read(generations: readonly { readonly generation: number }[], done: () => void): void {
     const found: ClockCheckpoint[] = []
     let left = this.directories.length
@@ -32,7 +38,8 @@ export class ClockCheckpoints {
         const checkpoint = error === null && content !== null ? decode(content) : null
         if (checkpoint !== null) found.push(checkpoint)
         if (--left > 0) return
-        // A stamp never decreases, so one in the future proves nothing.
+        // Cap the value at the current time. Generations never decrease, so a future value may come from a clock that
+        // was wrong.
         const generationMs = Math.min(this.clock.wallMs(), Math.max(...generations.map(({ generation }) => generation)))
         const [newest] = found.sort((a, b) => b.establishedMs - a.establishedMs)
         if (newest !== undefined) this.clock.restore(newest)
@@ -41,7 +48,7 @@ export class ClockCheckpoints {
       })
   }
 
-  /** Writes a checkpoint at intervals, and when a clock is found to be behind. To be called often. */
+  /** Writes a checkpoint periodically, and whenever a clock is found to be behind. Call it frequently. */
   tick(): void {
     const checkpoint = this.clock.checkpoint()
     const atUs = this.clock.monotonicUs()
@@ -79,7 +86,7 @@ function encode(checkpoint: ClockCheckpoint): Uint8Array {
   return new TextEncoder().encode(`${json} ${crc32(json)}\n`)
 }
 
-/** Null if the file is damaged. */
+/** Parses a checkpoint file. Returns null if it is damaged. */
 function decode(content: Uint8Array): ClockCheckpoint | null {
   const [, json, checksum] = /^(\{.*\}) (\d+)\n$/.exec(new TextDecoder().decode(content)) ?? []
   return json !== undefined && crc32(json) === Number(checksum) ? (JSON.parse(json) as ClockCheckpoint) : null

@@ -1,15 +1,15 @@
-/** Clocks that differ by no more than this agree. */
+/** The largest skew at which two clocks are still considered to agree. */
 export const TOLERANCE_MS = 60_000
 const MAX_PERIODS = 16
 
-/** The timestamps that a clock showed while it was behind by `byMs`. */
+/** A range of timestamps that a clock produced while it was `byMs` behind. */
 export interface LatePeriod {
   readonly fromMs: number
   readonly toMs: number
   readonly byMs: number
 }
 
-/** The timestamps that clocks showed while they had this offset from the monotonic clock. */
+/** A range of timestamps that wall clocks produced while they were `offsetMs` from the monotonic clock. */
 interface Period {
   readonly fromMs: number
   toMs: number
@@ -20,10 +20,16 @@ export function isWithinTolerance(aMs: number, bMs: number): boolean {
   return Math.abs(aMs - bMs) <= TOLERANCE_MS
 }
 
-/** What the clocks of the cluster have shown. A timestamp that any of them showed an hour ago may be only an hour old, whatever its date. */
+/**
+ * Records the times that the cluster's clocks have shown, so that timestamps from a wrong clock can be corrected. Such
+ * a timestamp may look years old although it was produced an hour ago.
+ */
 export class ClockHistory {
   private readonly periods: Period[] = []
-  /** From earlier processes, whose monotonic clocks are unrelated to ours. */
+  /**
+   * The periods saved by earlier processes. They are kept separately, because those processes had different monotonic
+   * clocks.
+   */
   private restored: readonly LatePeriod[] = []
 
   restore(periods: readonly LatePeriod[]): void {
@@ -43,20 +49,26 @@ export class ClockHistory {
     periods.push({ fromMs: shownMs, toMs: shownMs, offsetMs })
   }
 
-  /** Forgets periods that would end in the future: they only seemed late beside a clock that was ahead. */
+  /**
+   * Drops restored periods whose corrected end lies in the future. They only seemed late because the reference clock
+   * was ahead.
+   */
   discardAfter(latestMs: number): void {
     this.restored = this.restored.filter((period) => hasEnded(period, latestMs))
   }
 
-  /** The periods that are late compared with a clock that has this offset. */
+  /** Returns the periods during which a clock was behind the reference clock, whose offset is `referenceMs`. */
   latePeriods(referenceMs: number): readonly LatePeriod[] {
     const own = this.periods.map(({ fromMs, toMs, offsetMs }) => ({ fromMs, toMs, byMs: referenceMs - offsetMs }))
     return [...this.restored, ...own.filter(({ byMs }) => byMs > TOLERANCE_MS)].slice(-MAX_PERIODS)
   }
 
-  /** The latest time at which a clock showed the timestamp, by a reference clock with this offset that now shows `nowMs`. */
+  /**
+   * Corrects a timestamp to the latest reference time at which any clock showed it. The reference clock has the offset
+   * `referenceMs` and now shows `nowMs`.
+   */
   correct(timestampMs: number, referenceMs: number, nowMs: number): number {
-    // A timestamp in the past may also come from a correct clock, so only one in the future is ever moved back.
+    // Only future timestamps are ever moved back, because a past timestamp could have come from a correct clock.
     let byMs = timestampMs > nowMs + TOLERANCE_MS ? -Infinity : 0
     for (const period of this.periods)
       if (contains(period, timestampMs)) byMs = Math.max(byMs, referenceMs - period.offsetMs)

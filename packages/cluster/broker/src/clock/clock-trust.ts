@@ -1,33 +1,39 @@
 import { isWithinTolerance, ClockHistory, type LatePeriod } from './clock-history.ts'
 
-/** How long a step of the observed time must last before it is accepted. */
+/** How long a clock jump must persist before it is trusted. */
 export const TRUST_DELAY_MS = 3_600_000
 
-/** Both clocks of this machine at one moment. */
+/** A simultaneous reading of this machine's monotonic and wall clocks. */
 export interface ClockSample {
   readonly monotonicMs: number
   readonly wallMs: number
 }
 
-/** The clocks of a node. One that is no broker, or has just started with empty disks, has no established time. */
+/**
+ * A node's clock readings. The established time (see `ClockTrust`) is null if the node is not a broker or has just
+ * started with empty disks.
+ */
 export interface NodeClock {
   readonly nodeId: number
   readonly wallMs: number
   readonly establishedMs: number | null
 }
 
-/** A difference between the observed and the established time: its smallest size so far, and for how long it has lasted. */
+/**
+ * A clock jump that is not trusted yet: the smallest gap seen between the observed and established times, and how long
+ * it has lasted.
+ */
 interface ClockStep {
   readonly byMs: number
   readonly lastedMs: number
 }
 
-/** What outlasts a restart. */
+/** The clock state that is persisted across restarts. */
 export interface ClockCheckpoint {
   readonly establishedMs: number
   readonly step: ClockStep | null
   readonly late: readonly LatePeriod[]
-  /** The first established time of a broker that began with empty disks. */
+  /** The established time at which a broker first started with empty disks. */
   readonly firstMs?: number | undefined
 }
 
@@ -35,19 +41,22 @@ export interface ClockCheckpoint {
 export interface TimeBounds {
   readonly earliestMs: number
   readonly latestMs: number
-  /** The observed time; null if no majority of the clocks agrees. */
+  /** The time that a majority of the clocks agree on, or null if there is no such majority. */
   readonly observedMs: number | null
-  /** The nodes whose clocks are not in the majority. */
+  /** The nodes whose clocks disagree with the majority. */
   readonly wrongNodes: readonly number[]
 }
 
 /**
- * The rule for trusting the wall clock (docs/internals/clocks.md). The *observed* time is what a majority of the wall clocks shows. The
- * *established* time runs with the monotonic clock, and continues after a restart where it stopped. While they differ, things expire by the
- * earlier one and get timestamps from the later one. The observed time becomes established when the difference has lasted for an hour, or
- * when the peers have established it already.
+ * Decides how far to trust the wall clock (docs/internals/clocks.md). It tracks two times:
  *
- * All times in the state are offsets from the monotonic clock, so they stay constant while time passes.
+ * - The *observed* time is what a majority of the wall clocks show.
+ * - The *established* time advances with the monotonic clock, and resumes after a restart where it stopped.
+ *
+ * While they differ, expiry uses the earlier time and timestamps use the later. The observed time becomes established
+ * after the difference has lasted an hour, or once the peers have established it.
+ *
+ * Times are stored as offsets from the monotonic clock, so they stay constant as time passes.
  */
 export class ClockTrust {
   readonly history = new ClockHistory()
@@ -55,9 +64,9 @@ export class ClockTrust {
   private peers: readonly NodeClock[] = []
   private establishedMs: number | null = null
   private step: ClockStep | null = null
-  /** A date, not an offset. */
+  /** The first established time. Unlike the other fields, it is absolute rather than an offset. */
   private firstMs: number | undefined
-  /** The monotonic time of the last comparison. */
+  /** The monotonic time of the last comparison with the cluster's clocks. */
   private comparedMs: number | null = null
 
   constructor(nodeId: number) {
@@ -83,7 +92,7 @@ export class ClockTrust {
     this.history.restore(late)
   }
 
-  /** Null until the first comparison. */
+  /** Returns the state to persist, or null before the first comparison with the cluster's clocks. */
   checkpoint(sample: ClockSample): ClockCheckpoint | null {
     const late = this.history.latePeriods(this.observe(sample).latestMs)
     if (this.establishedMs === null || !this.hasCompared) return null
@@ -110,12 +119,15 @@ export class ClockTrust {
     }
   }
 
-  /** The date that more than half of the wall clocks have reached. */
+  /** Returns the latest time that more than half of the wall clocks have reached. */
   reached({ monotonicMs, wallMs }: ClockSample): number {
     return lowerMedian([wallMs, ...this.peers.map((peer) => monotonicMs + peer.wallMs)])
   }
 
-  /** Takes the current clocks of the cluster. Only this accepts a step, so an isolated broker never does. */
+  /**
+   * Compares our clock with the cluster's clocks. A clock jump is accepted only here, so an isolated broker never
+   * accepts one.
+   */
   compare(sample: ClockSample, clocks: readonly NodeClock[]): void {
     const { monotonicMs } = sample
     const elapsedMs = monotonicMs - (this.comparedMs ?? monotonicMs)
@@ -124,7 +136,8 @@ export class ClockTrust {
     const { observedMs, earliestMs, latestMs } = this.observe(sample)
     this.history.discardAfter(monotonicMs + latestMs)
     const hasHistory = this.establishedMs !== null
-    // A broker without a clock history adopts that of its peers. Otherwise it would confirm a time that they distrust.
+    // A broker without clock history adopts its peers' established time. Otherwise it could confirm a time that they
+    // distrust.
     this.establishedMs ??= Math.min(earliestMs, ...this.peers.flatMap(({ establishedMs }) => establishedMs ?? []))
     if (observedMs === null || isWithinTolerance(observedMs, this.establishedMs)) this.step = null
     else if (observedMs === sample.wallMs - monotonicMs && this.isConfirmed(observedMs)) this.establish(observedMs)
@@ -135,7 +148,7 @@ export class ClockTrust {
     if (!hasHistory) this.firstMs = monotonicMs + this.establishedMs
   }
 
-  /** Whether the brokers that have established this time are a majority together with this one. */
+  /** Whether this broker, plus the peers that have already established this time, form a majority. */
   private isConfirmed(observedMs: number): boolean {
     const times = this.peers.flatMap(({ establishedMs }) => establishedMs ?? [])
     const confirming = times.filter((timeMs) => isWithinTolerance(timeMs, observedMs)).length
@@ -158,7 +171,10 @@ function majorityTime(times: readonly number[]): number | null {
   return 2 * times.filter((timeMs) => isWithinTolerance(timeMs, medianMs)).length > times.length ? medianMs : null
 }
 
-/** A step that grows, as it does with each restart, keeps its size: the rest has not lasted as long, and waits for an hour of its own. */
+/**
+ * Extends the duration of a pending clock jump. If the gap has grown, as it does on each restart, the smaller size is
+ * kept: the increase must last its own hour before it is trusted.
+ */
 function extendStep(step: ClockStep | null, byMs: number, elapsedMs: number): ClockStep {
   if (step === null || Math.sign(step.byMs) !== Math.sign(byMs)) return { byMs, lastedMs: 0 }
   return { byMs: Math.abs(byMs) < Math.abs(step.byMs) ? byMs : step.byMs, lastedMs: step.lastedMs + elapsedMs }

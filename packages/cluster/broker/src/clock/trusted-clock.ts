@@ -1,9 +1,12 @@
 import type { Clock, Logger, World } from '@millrace/base'
 import { type ClockCheckpoint, type ClockSample, ClockTrust, type NodeClock, type TimeBounds } from './clock-trust.ts'
 
-/** Every append reads the clock, so a verdict is reused until this much time has passed, or the wall clock was set by as much. */
+/**
+ * The time bounds are cached, because every append reads the clock. They are recomputed after this long, or if the wall
+ * clock jumps by this much.
+ */
 const BOUNDS_CACHE_MS = 1000
-/** The clocks in a response that took longer than this would seem to be behind. */
+/** Clock readings from a slower response are ignored, because the delay would make them appear to be behind. */
 const MAX_ROUND_TRIP_US = 10_000_000
 const LOG_AGAIN_MS = 3_600_000
 
@@ -11,13 +14,13 @@ const LOG_AGAIN_MS = 3_600_000
 export interface ClockStatus {
   /** How far the wall clock is ahead of the majority's; 0 if it agrees, or there is no majority. */
   readonly offsetMs: number
-  /** By how much expiry may be late. */
+  /** How much the uncertainty about the time may delay expiry. */
   readonly uncertaintyMs: number
-  /** The nodes whose clocks are not in the majority. */
+  /** The nodes whose clocks disagree with the majority. */
   readonly wrongNodes: readonly number[]
 }
 
-/** The clock in the `World` of all components of a broker: the machine's clock, corrected by `ClockTrust`. */
+/** The clock that all broker components use: the machine's clock, corrected by `ClockTrust`. */
 export class TrustedClock implements Clock {
   private readonly machine: Clock
   private readonly log: Logger
@@ -33,7 +36,9 @@ export class TrustedClock implements Clock {
     this.trust = new ClockTrust(nodeId)
   }
 
-  /** Whether the broker began with empty disks within the last hour, so that its time was never compared with its own past. */
+  /**
+   * Whether the broker started with empty disks within the last hour, and so had no history to check its clock against.
+   */
   get isNew(): boolean {
     return this.machine.isExact !== true && this.trust.isNew(this.sample())
   }
@@ -42,25 +47,33 @@ export class TrustedClock implements Clock {
     return this.machine.monotonicUs()
   }
 
-  /** The latest that the true time can be: the time for timestamps. */
+  /** An upper bound on the true time. Use it for timestamps. */
   wallMs(): number {
     return this.read('latestMs')
   }
 
-  /** The earliest that the true time can be: the time by which things expire or become due. 0 until the clock was compared with the cluster's. */
+  /**
+   * A lower bound on the true time. Use it for expiry and deadlines. It is 0 until the clock has been compared with the
+   * cluster's.
+   */
   earliestMs(): number {
     return this.trust.hasCompared ? this.read('earliestMs') : 0
   }
 
   /**
-   * The time that more than half of the clocks have reached; 0 until the first comparison. Unlike `earliestMs`, it tolerates no skew of this clock, and
-   * does not distrust a downtime, after which scheduled records must not be an hour late.
+   * The time that more than half of the cluster's clocks have reached, or 0 before the first comparison.
+   *
+   * Unlike `earliestMs`, it corrects even a small local skew, and it does not treat downtime as a clock jump. That
+   * would delay scheduled records by an hour.
    */
   reachedMs(): number {
     return this.trust.hasCompared ? this.trust.reached(this.sample()) : 0
   }
 
-  /** Returns a function that corrects the timestamps of wrong clocks, for comparison with what `earliestMs` returns at this moment. */
+  /**
+   * Returns a function that corrects timestamps from wrong clocks, so that they can be compared with the current
+   * `earliestMs`.
+   */
   timestampCorrection(): (timestampMs: number) => number {
     if (!this.trust.hasCompared) return (timestampMs) => timestampMs
     const sample = this.sample()
@@ -77,13 +90,13 @@ export class TrustedClock implements Clock {
     return this.trust.checkpoint(this.sample())
   }
 
-  /** What this broker reports in a heartbeat. */
+  /** Returns the clock readings that this broker sends in a heartbeat. */
   reading(): NodeClock {
     const sample = this.sample()
     return { nodeId: this.nodeId, wallMs: sample.wallMs, establishedMs: this.trust.established(sample) }
   }
 
-  /** Takes the clocks from the response to a heartbeat that was sent at `sentUs`. */
+  /** Processes the clock readings in a heartbeat response. `sentUs` is when the heartbeat was sent. */
   compare(clocks: readonly NodeClock[], sentUs: number): void {
     if (this.monotonicUs() - sentUs > MAX_ROUND_TRIP_US) return
     this.trust.compare(this.sample(), this.machine.isExact === true ? [] : clocks)

@@ -7,13 +7,13 @@ import type { BrokerCounters } from '../metrics.ts'
 export interface AlterPartitionRequestsDeps {
   brokerEpoch(): number
   readonly counters: BrokerCounters
-  /** False while there is no active session. */
+  /** Sends a frame to the controller. Returns false if there is no active session. */
   sendFrame(frame: BrokerFrame): boolean
   /** Schedules a call of `flush` at the end of this turn. */
   schedule(): void
 }
 
-/** The leader of a partition, which receives the response. */
+/** The partition leader that requests an ISR change and receives the response. */
 export interface RequestingLeader {
   readonly topicId: Uuid
   readonly partition: number
@@ -26,13 +26,15 @@ interface Request {
 }
 
 /**
- * Asks the controller to change the ISRs of the partitions that this broker leads. Each partition has one request at a time; one message
- * batches those of many, and only so many wait for the controller at a time. A request whose session breaks completes as `sessionLost`, and the partition's state machine retries it.
+ * Sends ISR changes to the controller for the partitions that this broker leads. Requests are batched, with at most one
+ * in flight per partition and a limit on the total.
+ *
+ * If the session breaks, requests complete with `sessionLost` and each partition's state machine retries.
  */
 export class AlterPartitionRequests {
   private readonly deps: AlterPartitionRequestsDeps
   private readonly unsent = new Map<RequestingLeader, Request>()
-  /** By `toKey`. */
+  /** The in-flight requests, keyed by partition (see `toKey`). */
   private readonly sent = new Map<string, Request>()
 
   constructor(deps: AlterPartitionRequestsDeps) {
@@ -52,7 +54,7 @@ export class AlterPartitionRequests {
     if (this.unsent.size > 0) this.deps.schedule()
   }
 
-  /** To be called at the end of each turn, and when a session becomes active. */
+  /** Sends the queued requests. Call it at the end of each turn and when a session becomes active. */
   flush(): void {
     while (this.unsent.size > 0 && this.sent.size < LIMITS.isrChangesInFlight) {
       const batch: Request[] = []

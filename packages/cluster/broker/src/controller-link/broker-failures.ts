@@ -3,13 +3,13 @@ import type { ClusterImage } from '@millrace/metadata'
 import type { MetadataDelta } from './metadata-delta.ts'
 
 /**
- * The maximum time that a response waits for an election. If the dead leader was the active controller too, a busy host needs 0.7 to 1 s until the
- * quorum has a new controller and that one has elected new leaders.
+ * How long a response may wait for a leader election. If the failed leader was also the active controller, electing a
+ * new controller and then new leaders takes 0.7 to 1 s on a busy host.
  */
 const ELECTION_US = 1_000_000
 /** While there is no controller, a suspected broker is treated as lost for this long. See `liveness`. */
 const WITHOUT_CONTROLLER_US = 5_000_000
-/** Clients that used a broker that was fenced look for the new leaders within this time. */
+/** How long after a broker is fenced its clients are expected to be looking for the new leaders. */
 const RECENTLY_FENCED_US = 3_000_000
 
 export interface BrokerFailuresDeps {
@@ -21,31 +21,34 @@ export interface BrokerFailuresDeps {
 }
 
 /**
- * `suspect`: a connection to the broker broke less than a second ago, and the controller may be electing new leaders.
- * `lost`: a second later it was neither fenced nor connected again.
+ * - `suspect`: a connection to the broker broke less than a second ago, and the controller may be electing new leaders.
+ * - `lost`: that second has passed, and the broker has neither been fenced nor reconnected.
  */
 export type Liveness = 'alive' | 'suspect' | 'lost'
 
 /**
- * Whether this broker, which has had no controller for a session timeout, is isolated. `certain`: another broker has a controller, so this
- * one is fenced. `possible`: the other nodes do not respond, so either they have failed or this broker is partitioned from them.
+ * Whether this broker is isolated, judged after a session timeout without a controller.
+ *
+ * - `certain`: another broker can reach a controller, so this broker has been fenced.
+ * - `possible`: the other nodes do not respond. Either they are down or the network is partitioned.
  */
 export type Isolation = 'none' | 'possible' | 'certain'
 
 /**
- * Brokers that may have failed a moment ago. The image names a dead leader until the controller has elected another one. A client that is
- * sent to a dead leader backs off for a second or more, so responses that would name a suspected broker wait for the election.
+ * Tracks brokers that may have just failed. The metadata still shows a dead leader until the controller elects a new
+ * one, and a client sent there backs off for a second or more. Responses that would name a suspected broker therefore
+ * wait for the election.
  */
 export class BrokerFailures {
   /** Whether this broker is itself isolated from the cluster. */
   isolation: Isolation = 'none'
   private readonly deps: BrokerFailuresDeps
-  /** When the connection broke, by broker. */
+  /** The time at which the connection to each suspected broker broke. */
   private readonly suspects = new Map<number, number>()
   /** The brokers that have no connection to the controller. */
   private lostByController: ReadonlySet<number> = new Set()
   private unfenced = new Set<number>()
-  /** When brokers were fenced, in that order. */
+  /** The time at which each broker was fenced, oldest first. */
   private readonly fencedUs = new Map<number, number>()
   private readonly waiting = new Set<() => void>()
 
@@ -53,7 +56,7 @@ export class BrokerFailures {
     this.deps = deps
   }
 
-  /** The connection to a broker broke: neither side had closed it. */
+  /** Called when the connection to a broker breaks unexpectedly. */
   connectionLost(brokerId: number): void {
     const broker = this.deps.image.brokers.get(brokerId)
     if (brokerId === this.deps.brokerId || broker === undefined || broker.fenced) return
@@ -64,7 +67,10 @@ export class BrokerFailures {
     if (!this.lostByController.has(brokerId)) this.decided([brokerId])
   }
 
-  /** The controller sends the brokers that it has lost the connection to, again whenever they change. They may be fenced by now. */
+  /**
+   * Receives the list of brokers that the controller has lost contact with, whenever it changes. Some may already be
+   * fenced.
+   */
   controllerLost(brokers: readonly number[]): void {
     const before = this.lostByController
     this.lostByController = new Set(brokers)
@@ -90,8 +96,8 @@ export class BrokerFailures {
   }
 
   /**
-   * Whether clients may be sent to a broker. Without a controller a suspected broker is lost for a few seconds only: this broker may be the one
-   * behind a network partition, and then it must not keep clients away from leaders that they can reach.
+   * Whether clients may be directed to a broker. Without a controller, a suspect counts as lost for only a few seconds:
+   * we may be the ones cut off, and must not keep clients from leaders that they can reach.
    */
   liveness(brokerId: number): Liveness {
     const since = this.suspects.get(brokerId)
@@ -109,7 +115,7 @@ export class BrokerFailures {
     return since === undefined ? 0 : Math.max(0, since + ELECTION_US - this.deps.clock.monotonicUs())
   }
 
-  /** The brokers that were fenced in the last seconds. */
+  /** Returns the brokers that were fenced in the last few seconds. */
   recentlyFenced(): readonly number[] {
     const oldest = this.deps.clock.monotonicUs() - RECENTLY_FENCED_US
     for (const [id, at] of this.fencedUs) if (at <= oldest || this.unfenced.has(id)) this.fencedUs.delete(id)

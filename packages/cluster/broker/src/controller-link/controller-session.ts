@@ -21,17 +21,18 @@ export interface ControllerSessionConfig extends KnownControllersConfig {
 
 type Phase = 'idle' | 'registering' | 'active' | 'ended'
 
-/** If a controller takes longer than this to respond to the hello, the next one is tried. Doubled while none responds. */
+/** How long to wait for a controller's hello before trying the next controller. It doubles while none responds. */
 const HELLO_TIMEOUT_US = { first: 1_000_000, max: 8_000_000 }
 const REGISTER_TIMEOUT_US = 5_000_000
 
 /**
- * The session with the active controller: first the registration, then heartbeats. A node that isn't the controller names the one that it
- * knows, and the session moves there if that node's term is not older. Reconnects with backoff. Requests that were sent on a stream that
- * broke are lost, and have to be sent again.
+ * The broker's session with the active controller: a registration followed by heartbeats. An inactive controller
+ * redirects us to the leader that it knows, and we follow unless its term is stale.
+ *
+ * The session reconnects with backoff. Requests sent on a broken stream are lost and must be resent.
  */
 export class ControllerSession {
-  /** The inter-node protocol of the last controller that has responded. */
+  /** The inter-node protocol version of the last controller that responded. */
   controllerVersion: number = PROTOCOL_VERSION
   private readonly world: World
   private readonly config: ControllerSessionConfig
@@ -44,20 +45,23 @@ export class ControllerSession {
   private connection = 0
   private target = -1
   private highestTerm = -1
-  /** Redirections followed without a delay. Two nodes may each name the other one as the controller. */
+  /** The number of redirects followed without a delay. It is limited, because two nodes may redirect to each other. */
   private redirects = 0
   /** Connection attempts without a response since the last registration. */
   private failures = 0
   private retryTimer: Timer | null = null
   private registerTimer: Timer | null = null
   private heartbeatTimer: Timer | null = null
-  /** Runs while the final heartbeat to an unresponsive controller is outstanding. */
+  /** The timeout for the final heartbeat to an unresponsive controller. */
   private silenceTimer: Timer | null = null
   private heartbeatWanted = false
   private readonly confirmations = new HeartbeatConfirmations()
   /** Heartbeats sent since the controller last sent anything. */
   private silentHeartbeats = 0
-  /** The broker may shut down once it has reacted to this entry. Until then it could not tell its clients the new leaders. */
+  /**
+   * The metadata index that the broker must apply before shutting down, so that it can point its clients to the new
+   * leaders.
+   */
   private shutdownIndex = Infinity
 
   constructor(world: World, config: ControllerSessionConfig, handler: ControllerSessionHandler) {
@@ -69,7 +73,7 @@ export class ControllerSession {
     this.controllers = new KnownControllers(world, config)
   }
 
-  /** Where a controller is, as far as this broker knows. */
+  /** Returns the last known address of a controller. */
   addressOf(controllerId: number): Address | null {
     return this.controllers.find(controllerId)?.address ?? null
   }
@@ -92,7 +96,7 @@ export class ControllerSession {
     return this.phase === 'active'
   }
 
-  /** Whether this controller responds to heartbeats and knows of no other active one. */
+  /** Whether `id` is the only known controller and has confirmed a heartbeat in this session. */
   hasOnlyController(id: number): boolean {
     const isAcknowledged = this.target === id && this.confirmedUs > Number.NEGATIVE_INFINITY
     return isAcknowledged && this.controllers.all.every((controller) => controller.id === id)
@@ -111,7 +115,7 @@ export class ControllerSession {
     stream?.close(reason)
   }
 
-  /** False while there is no active session. */
+  /** Sends a frame to the controller. Returns false if there is no active session. */
   send(frame: BrokerFrame): boolean {
     if (this.phase !== 'active' || this.stream === null) return false
     this.stream.send(BrokerFrame.encode(frame))
@@ -127,13 +131,13 @@ export class ControllerSession {
     })
   }
 
-  /** The process was paused: responses to what was sent before this moment don't confirm the broker epoch. */
+  /** Called after the process was paused. Responses to earlier heartbeats no longer confirm the broker epoch. */
   processPaused(): void {
     this.confirmations.processPaused()
     this.heartbeatSoon()
   }
 
-  /** The broker has reacted to more metadata, for which responses to heartbeats may have waited. */
+  /** Called when the broker has applied more metadata. Processes the heartbeat responses that were waiting for it. */
   followed(): void {
     const outcome = this.confirmations.reached(this.handler.followedIndex)
     if (outcome === 'epoch') this.handler.epochConfirmed()
@@ -193,7 +197,7 @@ export class ControllerSession {
     }
   }
 
-  /** The node is reachable. The registration completes when the controller has committed it. */
+  /** Called when the stream opens. Registration completes later, once the controller has committed it. */
   private opened(bytes: Uint8Array): void {
     this.waitFor(REGISTER_TIMEOUT_US)
     try {
@@ -225,7 +229,9 @@ export class ControllerSession {
     else this.handler.received(frame)
   }
 
-  /** A new registration would start again at the end of the controller's queue. */
+  /**
+   * Extends the registration timeout on a keep-alive, because a retry would go to the back of the controller's queue.
+   */
   private keptAlive(): void {
     if (this.phase === 'registering') this.waitFor(REGISTER_TIMEOUT_US)
     this.handler.keptAlive()
@@ -237,7 +243,7 @@ export class ControllerSession {
     this.disconnect('not the leader')
     const named = this.controllers.find(leaderId)
     if (named === undefined) {
-      // The quorum is electing a controller, which takes less time than the longer delays.
+      // The quorum is electing a controller. That is quick, so go back to the shortest retry delay.
       this.backoff.reset()
       return this.retry()
     }
@@ -289,7 +295,7 @@ export class ControllerSession {
       )
       return this.restart('heartbeat refused')
     }
-    // Not reset at registration: the metadata that follows may be undecodable and cause another attempt.
+    // Reset the backoff here rather than at registration, because undecodable metadata could still force a reconnect.
     this.backoff.reset()
     const sentUs = this.confirmations.responded(frame.committedIndex)
     if (sentUs !== null && frame.clocks?.incomplete !== true)
@@ -309,7 +315,10 @@ export class ControllerSession {
     this.send({ kind: 'heartbeat', ...this.handler.heartbeat() })
   }
 
-  /** Looks for another controller before an unresponsive one would fence this broker. Counts heartbeats and ticks, so that a late timer counts as one. */
+  /**
+   * Sends a heartbeat, or abandons an unresponsive controller before this broker would be fenced. It counts heartbeats
+   * and ticks rather than time, so that a late timer counts only once.
+   */
   private heartbeatDue(): void {
     const heartbeatMs = this.handler.heartbeatMs()
     if (++this.silentHeartbeats >= Math.round(this.config.sessionTimeoutMs / 4 / heartbeatMs))

@@ -4,7 +4,7 @@ import { DeleteTopicsApi, type DeleteTopicsRequest, type DeleteTopicsResponse } 
 import { decode, DecodeError, encodeToBytes } from '@millrace/codec'
 import type { ForwardRequest } from '../types.ts'
 
-/** Versions from 6 on can name topics by id. */
+/** The latest DeleteTopics version. Versions 6 and later can identify topics by ID. */
 const VERSION = DeleteTopicsApi.versions[1]
 /** The first version whose clients understand a quota error for a topic (KIP-599). */
 const QUOTA_SINCE = 5
@@ -13,8 +13,8 @@ type Topics = Pick<ClusterImage, 'topicByName'>
 type Result = DeleteTopicsResponse['responses'][number]
 
 /**
- * A DeleteTopics request that is delayed or retried. In the meantime its topics may be recreated, and the new ones must not be
- * deleted. So it is sent with the ids that the names had when the request arrived, and the response is mapped back to the names.
+ * A delayed or retried DeleteTopics request, which must not delete a topic that was recreated in the meantime. It is
+ * sent with the topic IDs from when it arrived, and the response is mapped back to names.
  */
 export class DelayedDeletion {
   readonly request: ForwardRequest
@@ -31,7 +31,7 @@ export class DelayedDeletion {
     }
     const all = [...topics, ...topicNames.map((name) => ({ name, topicId: ZERO_UUID }))]
     const body = encodeToBytes(DeleteTopicsApi.request, VERSION, {
-      // The controller rejects a topic that has both a name and an id.
+      // Leave a topic that has both a name and an ID unchanged, so that the controller rejects it.
       topics: all.map(
         (topic) => (topic.name === null || topic.topicId !== ZERO_UUID ? null : byId(topic.name)) ?? topic,
       ),
@@ -39,25 +39,26 @@ export class DelayedDeletion {
       timeoutMs,
     })
     this.request = { ...original, apiVersion: VERSION, body }
-    // The controller would reject topics above the quota, because of the version. Requests without a principal have no quota.
+    // Upgrading the request version would expose an old client to quota errors. Clearing the principal exempts the
+    // request from the quota.
     if (original.apiVersion < QUOTA_SINCE) this.request = { ...this.request, principal: '' }
     this.version = original.apiVersion
     this.names = names
   }
 
-  /** Null if the request deletes no topics, or cannot be decoded. */
+  /** Wraps a DeleteTopics request. Returns null for any other request, or if it cannot be decoded. */
   static of(request: ForwardRequest, image: Topics): DelayedDeletion | null {
     if (request.apiKey !== DeleteTopicsApi.key) return null
     try {
       return new DelayedDeletion(request, decode(DeleteTopicsApi.request, request.apiVersion, request.body), image)
     } catch (error) {
-      // The controller rejects it.
+      // Forward a malformed request unchanged, and let the controller reject it.
       if (error instanceof DecodeError) return null
       throw error
     }
   }
 
-  /** The response to the original request. */
+  /** Converts the controller's response into a response to the client's original request. */
   originalResponse(body: Uint8Array): Uint8Array {
     const { responses, ...rest } = decode(DeleteTopicsApi.response, VERSION, body)
     const withName = responses.map((result) => this.withName(result))

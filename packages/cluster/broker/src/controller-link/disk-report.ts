@@ -4,7 +4,7 @@ import type { BrokerDisks, DamagedPartition, DirectoryGeneration, Heartbeat, Typ
 
 /** What this broker reports to the controller about its disks. Read for every registration and heartbeat. */
 export interface DiskReport {
-  /** Partitions that lost records, as recovery found at startup. */
+  /** The partitions that startup recovery found to have lost records. */
   readonly damaged: readonly TypeOf<typeof DamagedPartition>[]
   readonly usedProducerIds?: { readonly next: number }
   offlineDirectories(): readonly OfflineDirectory[]
@@ -13,7 +13,7 @@ export interface DiskReport {
   generations(): readonly DirectoryGeneration[]
 }
 
-/** The offline directories, as registrations and heartbeats name them. */
+/** Returns the offline-directory fields of a registration or heartbeat. */
 export function offlineFields(disks: DiskReport | null): Pick<Heartbeat, 'offlineDirectories' | 'offlinePaths'> {
   const offline = disks?.offlineDirectories() ?? []
   return {

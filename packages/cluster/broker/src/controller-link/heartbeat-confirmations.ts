@@ -1,17 +1,18 @@
 interface Heartbeat {
   readonly sentUs: number
-  /** How many pauses the process had before. */
+  /** The number of process pauses before this heartbeat was sent. */
   readonly pauses: number
 }
 
 /**
- * What the responses to heartbeats confirm. A response may overtake a long backlog of metadata, in which other brokers lead the partitions of this
- * one. So it counts only once the broker has reacted to all entries that were committed before it.
+ * Tracks which heartbeats the controller has confirmed. A response can overtake a backlog of metadata that takes
+ * leaderships away from this broker. It therefore counts only once the broker has applied every entry committed before
+ * it.
  */
 export class HeartbeatConfirmations {
-  /** The monotonic send time of the last heartbeat of this session whose response counts. */
+  /** The monotonic send time of this session's last confirmed heartbeat. */
   confirmedUs = Number.NEGATIVE_INFINITY
-  /** Both the oldest first. */
+  /** The heartbeats that await a response. This list and the next are ordered oldest first. */
   private outstanding: Heartbeat[] = []
   private answered: (Heartbeat & { readonly committedIndex: number })[] = []
   private pauses = 0
@@ -21,7 +22,7 @@ export class HeartbeatConfirmations {
     this.outstanding.push({ sentUs, pauses: this.pauses })
   }
 
-  /** Returns when the heartbeat was sent; null if the response is unsolicited. */
+  /** Records a response. Returns the send time of its heartbeat, or null if the response is unsolicited. */
   responded(committedIndex: number): number | null {
     const heartbeat = this.outstanding.shift()
     if (heartbeat !== undefined) this.answered.push({ ...heartbeat, committedIndex })
@@ -33,14 +34,16 @@ export class HeartbeatConfirmations {
     this.pauses++
   }
 
-  /** The session ended. */
   sessionLost(): void {
     this.outstanding = []
     this.answered = []
     this.confirmedUs = Number.NEGATIVE_INFINITY
   }
 
-  /** What is newly confirmed for a broker that has the metadata up to `index`. `epoch`: also that its epoch has outlasted the last pause. */
+  /**
+   * Returns what is newly confirmed now that metadata up to `index` is applied. `epoch` means that, besides the
+   * metadata, the broker epoch was confirmed after the last pause.
+   */
   reached(index: number): 'nothing' | 'metadata' | 'epoch' {
     let last: Heartbeat | undefined
     while ((this.answered[0]?.committedIndex ?? Infinity) <= index) last = this.answered.shift()

@@ -22,11 +22,11 @@ export interface IsolationDetectorDeps {
   readonly config: { readonly nodeId: number; readonly sessionTimeoutMs: number }
   readonly image: ClusterImage
   readonly session: { readonly active: boolean; readonly voters: readonly KnownController[] }
-  /** The result is kept in its `failures`. */
+  /** The detector stores its result in `membership.failures.isolation`. */
   readonly membership: { hello(): Hello; readonly failures: { isolation: Isolation } }
 }
 
-/** A role of another node: its broker responds for the purpose `requests`, its controller for `broker`. */
+/** A node to probe. The stream purpose `requests` reaches its broker, and `broker` reaches its controller. */
 interface ProbeTarget {
   readonly purpose: 'requests' | 'broker'
   readonly id: number
@@ -34,21 +34,24 @@ interface ProbeTarget {
 }
 
 /**
- * Finds out whether a broker without a controller is isolated, or the whole cluster has no controller. It probes the other brokers and the voters. A node
- * that reports no controller, or refuses the connection, is evidence; a timeout is not.
+ * Determines whether this broker is isolated or the whole cluster has no controller, by probing the other brokers and
+ * the voters. A "no controller" reply or a refused connection counts as evidence, but a timeout does not.
  *
- * Time is counted in ticks, so a late tick, after a pause of this process, counts once.
+ * Time is counted in ticks, so that a pause of this process counts as a single tick.
  */
 export class IsolationDetector {
   private readonly deps: IsolationDetectorDeps
   private timer: Timer | null = null
   /** Ticks since the controller last responded. */
   private silentTicks = 0
-  /** For how long a controller may have been active without hearing from this broker. */
+  /** The number of ticks during which a controller may have been active without hearing from this broker. */
   private suspectTicks = 0
-  /** For how long another broker has had a controller. After a session timeout this one is fenced, whatever becomes of the others. */
+  /**
+   * The number of ticks during which another broker had a controller and we did not. After a session timeout, we are
+   * certainly fenced.
+   */
   private excludedTicks = 0
-  /** Whether the probed nodes have a controller, by `toKey`. Unresponsive ones are missing. */
+  /** Whether each probed node has a controller, keyed by `toKey`. Unresponsive nodes have no entry. */
   private readonly results = new Map<string, boolean>()
   private readonly probes = new Map<string, PeerStream>()
 
@@ -66,7 +69,7 @@ export class IsolationDetector {
     this.cancelProbes()
   }
 
-  /** The active controller has responded. */
+  /** Records a response from the active controller. */
   recordContact(): void {
     this.silentTicks = 0
     this.suspectTicks = 0
@@ -89,7 +92,10 @@ export class IsolationDetector {
     this.set(isExcluded ? 'certain' : 'possible')
   }
 
-  /** A broker that was fenced before need not respond. One that has no metadata yet does not know the others. */
+  /**
+   * Whether the probes show that no other broker has a controller. Fenced brokers need not respond. False until we have
+   * metadata that lists the brokers.
+   */
   private get noBrokerHasController(): boolean {
     const { brokers } = this.deps.image
     const mayHaveController = (broker: ProbeTarget): boolean =>
@@ -168,7 +174,7 @@ function toKey({ purpose, address }: ProbeTarget): string {
   return `${purpose} ${address.host} ${address.port}`
 }
 
-/** Null if the hello lacks this information, as with brokers of older releases. */
+/** Whether a node's hello names an active controller. Null if it does not say, as with older brokers. */
 function namesController(bytes: Uint8Array, purpose: ProbeTarget['purpose']): boolean | null {
   try {
     const { leaderId } = Hello.decode(bytes)

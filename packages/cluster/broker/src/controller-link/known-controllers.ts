@@ -24,20 +24,23 @@ export interface KnownControllersConfig {
 const NAME = 'controllers.json'
 
 /**
- * The addresses at which this broker looks for the active controller. The settings serve for the first contact. The active controller
- * then sends the list from the metadata log. If the settings differ from it, the broker keeps a copy in each log directory for its next start.
+ * The addresses at which this broker looks for the active controller. The configured addresses are used for the first
+ * contact, after which the controller sends the list from the metadata log. If the two differ, the list is saved in
+ * each log directory for the next start.
  */
 export class KnownControllers {
   private readonly disk: Disk
   private readonly log: Logger
   private readonly config: KnownControllersConfig
-  /** From the settings. Those of current controllers stay, because their advertised names may not resolve here. */
+  /** The configured addresses. They are kept for current controllers, whose advertised names may not resolve here. */
   private configured: readonly KnownController[]
-  /** From the active controller. */
+  /** The addresses that the active controller sent. */
   private learned: readonly KnownController[] = []
-  /** From the controller that responded last. It may be a former one with an old list, so this one only adds to the others. */
+  /**
+   * The addresses from whichever controller responded last. Its list may be stale, so it only supplements the others.
+   */
   private named: readonly KnownController[] = []
-  /** The last content of the files. */
+  /** The most recent content of the saved controller list. */
   private stored = ''
   /** The directories whose file is out of date. */
   private outdated: readonly string[] = []
@@ -51,7 +54,7 @@ export class KnownControllers {
     this.configured = config.controllers
   }
 
-  /** Reads what an earlier process of this broker has learned. */
+  /** Loads the controller list that was saved before the last restart. */
   load(done: () => void): void {
     readControllers(this.disk, this.paths, (controllers, text) => {
       this.learned = controllers
@@ -83,12 +86,15 @@ export class KnownControllers {
     return named.length > config.controllers.length ? named : config.controllers
   }
 
-  /** Resolves a redirect to a controller. The redirecting node has just reported the address, so the configuration may be older. */
+  /**
+   * Looks up the target of a redirect. Prefers the address that the redirecting node just sent, because the configured
+   * one may be stale.
+   */
   find(id: number): KnownController | undefined {
     return [...this.named, ...this.all].find((one) => one.id === id)
   }
 
-  /** Returns the controllers in round-robin order. */
+  /** Returns the next controller to try, in round-robin order. */
   nextCandidate(): KnownController {
     const { all } = this
     const taken = all[this.next % all.length] as KnownController
@@ -108,7 +114,8 @@ export class KnownControllers {
     this.named = []
     this.configured = this.config.controllers.filter(({ id }) => id === -1 || controllers.some((one) => one.id === id))
     if (this.writing) return
-    // A needless copy is emptied: it would lead a backup that is restored elsewhere to the original cluster.
+    // Save an empty file if the list matches the configuration. Otherwise a disk backup restored elsewhere would
+    // connect to the original cluster.
     const text = formatList(this.learned) === formatList(this.config.controllers) ? '' : JSON.stringify(controllers)
     const isNew = text !== this.stored
     if (isNew) {
@@ -118,7 +125,7 @@ export class KnownControllers {
     if (this.outdated.length > 0) this.write(isNew)
   }
 
-  /** Writes the files one after the other. Those that cannot be written are retried with the next message of the controller. */
+  /** Writes the list to each directory in turn. Failed writes are retried on the controller's next message. */
   private write(isFirst: boolean): void {
     const content = new TextEncoder().encode(this.stored)
     const failed: string[] = []
@@ -145,7 +152,10 @@ export class KnownControllers {
   }
 }
 
-/** Reads the controllers that an earlier process has stored in one of these directories, and the text of the file. There are none if it is missing. */
+/**
+ * Reads the saved controller list, and its raw text, from one of these directories. The list is empty if there is no
+ * file.
+ */
 export function readControllers(
   disk: Disk,
   [path, ...others]: readonly string[],
@@ -171,7 +181,7 @@ function toKnownController({ id, host, port }: ControllerAddress): KnownControll
   return { id, address: { host, port } }
 }
 
-/** Null if the file is missing or damaged. */
+/** Parses the saved controller list. Returns null if the file is missing or damaged. */
 function parse(text: string): readonly ControllerAddress[] | null {
   try {
     const value: unknown = JSON.parse(text)

@@ -1,11 +1,12 @@
 import type { MillraceError, Steps } from '@millrace/base'
 import type { MetadataDelta } from './metadata-delta.ts'
 
-/** How the broker reacts to its controller. */
+/** The callbacks through which the broker reacts to the controller. */
 export interface MembershipEvents {
   /**
-   * The image changed, and it contains the current registration of this broker. It does not change again before the last step. The steps
-   * are abandoned if the epoch is lost; then the next changes are `all`.
+   * Called when the metadata image has changed and contains this broker's current registration. The image stays fixed
+   * until the returned steps finish. If the broker epoch is lost, the steps are abandoned and the next delta has `all`
+   * set.
    */
   imageChanged(changes: MetadataDelta): Steps
   /** The broker epoch is no longer valid: this broker was registered again, or replaced by another incarnation. */

@@ -48,7 +48,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   readonly quarantines: QuarantineReports
   readonly tiers: TierRequests
   brokerEpoch = -1
-  /** A controller is connected, and all controllers can commit moves between log directories. */
+  /** Whether a controller is connected and all controllers support moves between log directories. */
   assignsDirectories = false
   private readonly world: World
   private readonly config: BrokerConfig
@@ -63,11 +63,11 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   private clusterId: Uuid | null
   private previousBrokerEpoch = -1
   private state: 'starting' | 'running' | 'stopping' | 'stopped' = 'starting'
-  /** The image contains the registration with the current epoch. */
+  /** Whether the metadata image contains this broker's registration for its current epoch. */
   private isApplied = false
-  /** The last epoch for which that was reported to the controller. */
+  /** The last broker epoch for which we told the controller that our registration was applied. */
   private announcedEpoch = -1
-  /** The controller knows the damage that recovery found. */
+  /** Whether the controller has been told about the damage that log recovery found. */
   private damageReported = false
   private readonly divergence: MetadataDivergence
 
@@ -110,14 +110,14 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     this.isolationDetector = new IsolationDetector({ world, config, image, session, membership: this })
   }
 
-  /** To be called once, before `start`: these components are built after this one because they need it. */
+  /** Injects the components that depend on this one and are therefore built later. Call it once, before `start`. */
   connect(disks: DiskReport, events: MembershipEvents, clock: TrustedClock | null = null): void {
     this.clock = clock
     this.disks = disks
     this.events = events
   }
 
-  /** `previousBrokerEpoch` is that of the last incarnation if it stopped cleanly, else -1. */
+  /** `previousBrokerEpoch` is the broker's epoch before this restart, or -1 if the shutdown was not clean. */
   start(previousBrokerEpoch: number): void {
     this.previousBrokerEpoch = previousBrokerEpoch
     this.session.start()
@@ -162,12 +162,14 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     return this.isApplied
   }
 
-  /** The last entry to which all components of this broker have reacted. The image may be ahead of it for a few turns. */
+  /**
+   * The index of the last metadata entry that all broker components have processed. The image may be ahead for a few
+   * event loop turns.
+   */
   get followedIndex(): number {
     return this.loader.index
   }
 
-  /** A fenced broker leads no partition. */
   get fenced(): boolean {
     return this.image.brokers.get(this.config.nodeId)?.fenced ?? true
   }
@@ -188,18 +190,18 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     this.producerIdRequests.allocate(done)
   }
 
-  /** Something changed that the controller should know soon. */
+  /** Sends a heartbeat early, to tell the controller about a change. */
   heartbeatSoon(): void {
     this.session.heartbeatSoon()
   }
 
-  /** The hello of this broker's streams to other brokers; null while it is not registered, and once it stops. */
+  /** Returns the hello message for streams to other brokers, or null if this broker is unregistered or stopped. */
   replicationHello(): Hello | null {
     if (!this.isApplied || this.state === 'stopped') return null
     return { ...this.hello(), purpose: 'replication', leaderId: this.controllerId }
   }
 
-  // What the session sends.
+  // Messages that the controller session sends.
 
   hello(): Hello {
     const { nodeId, incarnationId } = this.config
@@ -259,7 +261,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     return this.state === 'stopping' ? Math.min(heartbeatMs, STOPPING_HEARTBEAT_MS) : heartbeatMs
   }
 
-  // What the session reports.
+  // Events from the controller session.
 
   registered({ brokerEpoch, clusterId }: ControllerFrameOf<'registered'>): string | null {
     if (this.clusterId !== null && clusterId !== this.clusterId) {
@@ -348,7 +350,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     }
   }
 
-  /** Serving begins when the image contains the current registration, and ends when it no longer does. */
+  /** Processes a metadata change. The broker serves clients only while the image contains its current registration. */
   private *react(changes: MetadataDelta | null): Steps {
     const { nodeId, incarnationId } = this.config
     const own = this.image.brokers.get(nodeId)
@@ -377,7 +379,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     this.session.followed()
     this.forwarder.applied()
     this.tiers.applied()
-    // The controller unfences a broker only when it has reached its registration.
+    // Send a heartbeat now, because the controller unfences a broker only after it has applied its own registration.
     if (!this.isApplied || this.announcedEpoch === this.brokerEpoch) return
     this.announcedEpoch = this.brokerEpoch
     this.session.heartbeatSoon()

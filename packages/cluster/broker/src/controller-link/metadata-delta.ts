@@ -3,13 +3,13 @@ import { type ImageChanges, type PartitionImage, type TableName } from '@millrac
 
 const RESTORE_TABLES = new Set<TableName>(['restoreAttempt', 'restoreSource', 'restoreTopicSource', 'topicDeletion'])
 
-/** What several metadata entries changed in the image. Listeners see only its latest state. */
+/** The combined changes from several metadata entries. Listeners never see the intermediate images. */
 export class MetadataDelta {
   all = false
   configs = false
   readonly brokers = new Set<number>()
   readonly topicConfigs = new Set<string>()
-  /** Names by topic id. */
+  /** The names of the deleted topics, keyed by topic ID. */
   readonly deletedTopics = new Map<Uuid, string>()
   private hasRestoreChanges = false
   private readonly brokerConfigs = new Set<string>()
@@ -29,7 +29,7 @@ export class MetadataDelta {
     for (const table of changes.tables ?? []) this.hasRestoreChanges ||= RESTORE_TABLES.has(table)
   }
 
-  /** The changed partitions that still exist, as they are now. */
+  /** Yields the current state of each changed partition that still exists. */
   *partitions(find: (topicId: Uuid, partition: number) => PartitionImage | null): Generator<PartitionImage> {
     for (const [topicId, numbers] of this.touched)
       for (const number of numbers) {
@@ -43,7 +43,7 @@ export class MetadataDelta {
     return this.touched.get(topicId)?.has(partition) ?? false
   }
 
-  /** Whether the settings of this broker have changed, or the defaults of all brokers. */
+  /** Whether this broker's settings or the cluster-wide broker defaults have changed. */
   reconfigures(brokerId: number): boolean {
     return this.hasRestoreChanges || ['', String(brokerId)].some((name) => this.brokerConfigs.has(name))
   }

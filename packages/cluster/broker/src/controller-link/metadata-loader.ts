@@ -10,20 +10,25 @@ type MetadataFrame = RecordsFrame | SnapshotFrame
 
 /** No valid snapshot is this large. */
 const MAX_SNAPSHOT_BYTES = 2 ** 30
-/** What a waiting frame or entry takes besides its bytes. */
+/** The estimated memory overhead of a queued frame or entry, in addition to its payload. */
 const OVERHEAD_BYTES = 128
-/** Loading this much of a snapshot is about as much work as changing a partition. */
+/** For the work budget, loading this many snapshot bytes counts as one partition change. */
 const SNAPSHOT_CHANGE_BYTES = 128
 
-/** The user of the image. */
+/** Receives notifications about changes to the metadata image. */
 export interface MetadataListener {
-  /** Reacts to changes; null if the frames had none. The first step runs at once. The image does not change before the last one. */
+  /**
+   * Processes a metadata change. `changes` is null if the entries changed nothing. The first step runs immediately, and
+   * the image stays fixed until the last step.
+   */
   react(changes: MetadataDelta | null): Steps
-  /** The reaction has ended, and `index` is that of the image. */
+  /** Called when `react` has finished and the loader's `index` has caught up with the image. */
   followed(): void
-  /** The brokers that the controller has lost. Called after the entries that were sent before. */
+  /**
+   * Reports the brokers that the controller has lost contact with. Called after all earlier entries have been applied.
+   */
   lostBrokers(brokers: readonly number[]): void
-  /** The metadata cannot be applied. A new connection gets a snapshot. */
+  /** Called if the metadata cannot be applied. Reconnecting will fetch a snapshot. */
   unreadable(): void
 }
 
@@ -37,11 +42,11 @@ interface SnapshotLoad {
 }
 
 /**
- * Applies to the image what the controller sends: committed entries in order, or a snapshot in chunks that replaces the whole image. It does only
- * so much in one turn, and the other frames wait.
+ * Applies the controller's metadata to the image: either committed entries, in order, or a chunked snapshot that
+ * replaces the whole image. The work per event loop turn is limited, and remaining frames are queued.
  */
 export class MetadataLoader {
-  /** The last entry that is in the image, and to which the follower has reacted. */
+  /** The index of the last entry that is in the image and that the listener has processed. */
   index = 0
   private readonly image: FollowedImage
   private readonly log: Logger
@@ -49,7 +54,10 @@ export class MetadataLoader {
   private readonly budget: TurnBudget
   private frames: MetadataFrame[] = []
   private backlogBytes = 0
-  /** How much of the first frame is used: its entries so far, or 1 for a chunk that the loader has. */
+  /**
+   * Progress within the first queued frame: the number of entries applied, or 1 once a snapshot chunk has been handed
+   * to the snapshot loader.
+   */
   private used = 0
   private loading: SnapshotLoad | null = null
   private reaction: Steps | null = null
@@ -68,13 +76,19 @@ export class MetadataLoader {
     this.budget = new TurnBudget(timers, LIMITS.metadataTurnChanges, () => this.work())
   }
 
-  /** Where the controller should resume, and what it needs to verify that its log has the same entry there. */
+  /**
+   * The position from which the controller should resume, with the term and checksum that let it verify that our logs
+   * match.
+   */
   get position(): Pick<Register, 'appliedIndex' | 'appliedTerm' | 'appliedChecksum'> {
     if (this.broken || this.image.index === 0) return { appliedIndex: -1, appliedTerm: null, appliedChecksum: null }
     return { appliedIndex: this.image.index, appliedTerm: this.term, appliedChecksum: this.checksum }
   }
 
-  /** Drops what is not in the image yet, because a new stream continues from `position`. A reaction in progress goes on. */
+  /**
+   * Drops the frames that have not been applied, because a new stream resumes from `position`. A `react` call in
+   * progress continues.
+   */
   restart(): void {
     this.frames = []
     this.backlogBytes = 0
@@ -92,7 +106,8 @@ export class MetadataLoader {
     if (this.ended) return
     this.frames.push(frame)
     this.backlogBytes += frameBytes(frame)
-    // A stream cannot be paused. It slows down when each of its frames costs the work for one.
+    // The stream cannot be paused. To slow it down when the backlog is large, do one step of work for each frame that
+    // arrives.
     if (this.budget.isSpent && this.backlogBytes > LIMITS.metadataBacklogBytes / 2) this.step()
     this.work()
   }
@@ -101,7 +116,7 @@ export class MetadataLoader {
     while ((!this.budget.isSpent || this.backlogBytes > LIMITS.metadataBacklogBytes) && this.step());
   }
 
-  /** Returns false if there was nothing to do. */
+  /** Does one unit of work. Returns false if there was nothing to do. */
   private step(): boolean {
     const [frame] = this.frames
     if (this.ended) return false
@@ -127,7 +142,7 @@ export class MetadataLoader {
     this.listener.followed()
   }
 
-  /** Applies the waiting entries, up to the work of one turn. The follower reacts to all of them at once. */
+  /** Applies queued entries until this turn's budget is spent, and passes their combined changes to the listener. */
   private applyEntries(): void {
     const before = this.image.index
     const changes = new MetadataDelta()
@@ -143,7 +158,7 @@ export class MetadataLoader {
     if (!isReadable) this.listener.unreadable()
   }
 
-  /** Returns the work that it took. */
+  /** Applies the frame's next entry, and returns its cost for the work budget. */
   private applyNext(frame: RecordsFrame, changes: MetadataDelta): number {
     if (frame.lost !== null && this.used === 0) this.listener.lostBrokers(frame.lost.brokers)
     const entry = frame.entries[this.used++]
@@ -159,14 +174,14 @@ export class MetadataLoader {
   }
 
   private load(frame: SnapshotFrame): void {
-    // A controller that is behind may send an older snapshot. The image never goes back.
+    // Ignore an older snapshot from a lagging controller, because the image must never go backwards.
     if (frame.index < this.image.index && !this.broken) return this.remove(frame)
     let changes: MetadataDelta | null = null
     if (!this.tryDecode(() => void (changes = this.loadChunk(frame)))) this.listener.unreadable()
     else if (changes !== null) this.react(changes)
   }
 
-  /** Returns the changes once the snapshot is complete. */
+  /** Loads one snapshot chunk. Returns the changes once the snapshot is complete, and null until then. */
   private loadChunk(frame: SnapshotFrame): MetadataDelta | null {
     const { index, term, last } = frame
     if (index < this.image.index) throw new MetadataDecodeError(`snapshot ${index} is older than the image`)

@@ -4,7 +4,7 @@ import { ErrorCode } from '@millrace/base'
 import type { ControllerLink } from '../types.ts'
 
 const VERSION = ListPartitionReassignmentsApi.versions[1]
-/** After this time the metadata of this broker is used as it is. */
+/** How long to wait for the controller before falling back to the local metadata. */
 const TIMEOUT_MS = 1000
 
 interface RefreshedBroker {
@@ -13,10 +13,11 @@ interface RefreshedBroker {
 }
 
 /**
- * Brings the metadata of this broker up to date. Use it before responding that something does not exist: another broker
- * may have created it a moment ago, and clients do not retry. It sends the controller a short request, because a
- * forwarded request completes only when this broker has applied everything that was decided before. One such request
- * is sent at a time; calls in between wait for the next one.
+ * Brings this broker's metadata up to date. Use it before reporting that something does not exist: it may have just
+ * been created through another broker, and clients do not retry.
+ *
+ * It forwards a trivial request to the controller, which completes only once this broker has applied all earlier
+ * metadata. One request is in flight at a time, and calls made meanwhile share the next one.
  */
 export class MetadataRefresh {
   private readonly broker: RefreshedBroker
@@ -27,7 +28,10 @@ export class MetadataRefresh {
     this.broker = broker
   }
 
-  /** Calls `done` once this broker knows what the controller knew at the time of this call; with false if there is no response within a second. */
+  /**
+   * Calls `done(true)` once this broker has all metadata committed before this call, or `done(false)` after one second
+   * without a response.
+   */
   refresh(done: (isCurrent: boolean) => void): void {
     this.waiting.push(done)
     if (!this.inProgress) this.queryController()

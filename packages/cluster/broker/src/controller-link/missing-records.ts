@@ -12,7 +12,8 @@ interface ReportingReplica {
 }
 
 /**
- * Acknowledged records that this broker has and their leader lacks. They are reported with every heartbeat until another leader is elected.
+ * Tracks acknowledged records that this broker has but the partition leader lacks. They are reported in every heartbeat
+ * until a new leader is elected.
  */
 export class MissingRecords {
   private readonly reports = new Map<string, Report>()
@@ -41,7 +42,10 @@ export class MissingRecords {
     this.heartbeatSoon()
   }
 
-  /** Those whose leader epoch is still the current one. If they are many, the others follow when these have new leaders. */
+  /**
+   * Returns the reports whose leader epoch is still current. The list is capped; the remaining reports are sent once
+   * these partitions have new leaders.
+   */
   list(): readonly Report[] {
     for (const [key, { topicId, partition, leaderEpoch }] of this.reports)
       if (this.image.partition(topicId, partition)?.leaderEpoch !== leaderEpoch) this.reports.delete(key)

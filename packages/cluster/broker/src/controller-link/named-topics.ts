@@ -13,12 +13,15 @@ import type { ForwardRequest } from '../types.ts'
 type Request = Pick<ForwardRequest, 'apiKey' | 'apiVersion' | 'body'>
 type Resources = readonly { readonly resourceType: number; readonly resourceName: string }[]
 
-/** Kafka's code of the resource type. */
+/** Kafka's resource type code for topics. */
 const TOPIC = 2
 const topicResourceNames = (resources: Resources): readonly string[] =>
   resources.flatMap(({ resourceType, resourceName }) => (resourceType === TOPIC ? [resourceName] : []))
 
-/** The names in the requests that change existing topics and cannot name them by id. */
+/**
+ * Maps API keys to functions that extract a request's topic names. Covers the APIs that modify topics but do not
+ * support topic IDs.
+ */
 const NAMES: ReadonlyMap<number, (version: number, body: Uint8Array) => readonly string[]> = new Map([
   [
     AlterConfigsApi.key,
@@ -42,7 +45,10 @@ const NAMES: ReadonlyMap<number, (version: number, body: Uint8Array) => readonly
   ],
 ])
 
-/** The topics that a request changes by name, as of its arrival. If it is delayed, they may be recreated in the meantime. */
+/**
+ * Remembers the IDs that a request's topic names had when it arrived, to detect topics that are recreated while the
+ * request is delayed.
+ */
 export class NamedTopics {
   private readonly ids: ReadonlyMap<string, Uuid>
 
@@ -59,7 +65,7 @@ export class NamedTopics {
     return this.ids.size === 0
   }
 
-  /** Whether a new topic has taken one of the names. */
+  /** Whether any of the topics has been recreated under the same name. */
   areReplaced(image: Pick<ClusterImage, 'topicByName'>): boolean {
     for (const [name, id] of this.ids) if ((image.topicByName(name)?.id ?? id) !== id) return true
     return false
@@ -70,7 +76,7 @@ function requestedNames({ apiKey, apiVersion, body }: Request): readonly string[
   try {
     return NAMES.get(apiKey)?.(apiVersion, body) ?? []
   } catch (error) {
-    // The controller rejects it.
+    // Leave a malformed request for the controller to reject.
     if (error instanceof DecodeError) return []
     throw error
   }

@@ -1,19 +1,19 @@
 import { type Clock, ErrorCode } from '@millrace/base'
 import type { ControllerSession } from './controller-session.ts'
 
-/** If the controller has acknowledged a heartbeat that is no older than this, this broker still knows who leads. */
+/** This broker trusts its leadership if the controller has acknowledged a heartbeat sent within this time. */
 const RECENT_US = 500_000
 
-/** A replica whose readers wait for the response. */
+/** A replica whose fetches are waiting for the controller to confirm its leadership. */
 export interface CheckedReplica {
   /** Wakes the replica's waiting fetches. */
   touch(): void
 }
 
 /**
- * Decides the error for a fetch above the log end offset. OFFSET_OUT_OF_RANGE makes the consumer reset its position according to
- * `auto.offset.reset`. A leader that was replaced without knowing it lacks the records of its successor, and must not reset consumers
- * that have read them. So the controller has to confirm first that this broker still leads. Kafka doesn't check this.
+ * Chooses the error for a fetch above the log end offset. OFFSET_OUT_OF_RANGE triggers the consumer's
+ * `auto.offset.reset`. A stale leader lacks its successor's records, and must not reset consumers that have read them.
+ * So, unlike Kafka, we first ask the controller to confirm that this broker still leads.
  */
 export class OutOfRangeCheck {
   private readonly clock: Clock
@@ -26,8 +26,8 @@ export class OutOfRangeCheck {
   }
 
   /**
-   * OFFSET_OUT_OF_RANGE if the controller has confirmed the leadership just now, NOT_LEADER_OR_FOLLOWER if it can't be reached. Otherwise NONE:
-   * the controller is being asked, and the replica is touched when it responds.
+   * Returns OFFSET_OUT_OF_RANGE if the controller recently confirmed our leadership, or NOT_LEADER_OR_FOLLOWER if it is
+   * unreachable. Otherwise asks the controller, returns NONE, and wakes the replica's fetches when it responds.
    */
   errorFor(replica: CheckedReplica): ErrorCode {
     const { active, confirmedUs } = this.session
@@ -38,7 +38,7 @@ export class OutOfRangeCheck {
     return ErrorCode.NONE
   }
 
-  /** The controller has confirmed the metadata of this broker, or the connection to it broke. */
+  /** Wakes the waiting fetches. Called when the controller confirms our metadata or the connection to it breaks. */
   recheck(): void {
     const replicas = [...this.waiting]
     this.waiting.clear()

@@ -1,20 +1,23 @@
 import type { Clock, Logger } from '@millrace/base'
 
 /**
- * Detects that this process was paused, by the operating system or with its host: the monotonic clock advanced by more than half a
- * session timeout between two calls. Other brokers may lead the partitions of this one by now. So nothing is served until the controller
- * has confirmed the broker epoch in an exchange that began after the pause. A node that is a cluster by itself needs no confirmation.
+ * Detects that the process or its host was paused: the monotonic clock jumped by more than half a session timeout
+ * between two calls.
+ *
+ * Our partitions may have new leaders by then, so the broker stops serving until the controller confirms its epoch in
+ * response to a message sent after the pause. A single-node cluster needs no confirmation.
  */
 export class PauseDetector {
   private readonly clock: Clock
   private readonly log: Logger
   private readonly limitUs: number
   private readonly onPause: () => void
-  /** Whether this node is the only broker and the only controller. Then nothing was decided during its pause. */
+  /**
+   * Whether this node is the only broker and the only controller, in which case nothing can change while it is paused.
+   */
   private readonly isAlone: () => boolean
   private lastUs: number
   private unconfirmed = false
-  /** How many pauses there were. */
   pauses = 0
 
   // oxlint-disable-next-line max-params -- a constructor with one caller.
@@ -33,7 +36,10 @@ export class PauseDetector {
     this.lastUs = clock.monotonicUs()
   }
 
-  /** False from a pause until the epoch is confirmed. To be called for every produce and fetch, and often enough while there are none. */
+  /**
+   * Returns false after a pause, until the broker epoch is confirmed. Call it for every produce and fetch, and
+   * periodically when idle.
+   */
   mayServe(): boolean {
     const now = this.clock.monotonicUs()
     const elapsedUs = now - this.lastUs

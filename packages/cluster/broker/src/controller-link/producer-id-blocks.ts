@@ -6,14 +6,14 @@ import {
   type ProducerIdentity,
 } from '@millrace/transactions'
 
-/** Allocates blocks of producer ids that no other broker gets. */
+/** Allocates blocks of producer IDs that are unique across the cluster. */
 interface BlockSource {
   allocateProducerIds(done: (error: ErrorCode, first: number, count: number) => void): void
 }
 
 /**
- * An id for a cluster that waits for its restore. The restored logs may have any id of a block, and would treat the batches of its new
- * producer as duplicates. These 2^50 ids are above all blocks.
+ * Returns a random producer ID for a cluster that is waiting to be restored. An ID from a regular block might occur in
+ * the restored logs, which would treat the new producer's batches as duplicates. These 2^50 IDs lie above all blocks.
  */
 export function randomProducerId(random: Random): number {
   return MIRRORED_PRODUCER_ID_BASE - 1 - ((random.uint32() >>> 14) * 2 ** 32 + random.uint32())
@@ -23,11 +23,11 @@ export function randomProducerId(random: Random): number {
 export class ProducerIdBlocks {
   private readonly controller: BlockSource
   private readonly first: () => number
-  /** The id for an idempotent producer; null for one of a block. */
+  /** Returns an ID to give an idempotent producer, or null to take one from the current block. */
   private readonly overrideId: () => number | null
   private readonly ids = new ProducerIds()
 
-  /** `first` is the lowest id that may be assigned: others may be in use at a cluster from which topics were copied. */
+  /** `first` returns the lowest assignable ID. Lower IDs may be in use in a cluster from which topics were mirrored. */
   constructor(controller: BlockSource, first: () => number = () => 0, overrideId: () => number | null = () => null) {
     this.controller = controller
     this.first = first

@@ -7,13 +7,16 @@ type Done = (error: ErrorCode, first: number, count: number) => void
 export interface ProducerIdRequestsDeps {
   readonly timers: Timers
   brokerEpoch(): number
-  /** False while there is no active session. */
+  /** Sends a frame to the controller. Returns false if there is no active session. */
   sendFrame(frame: BrokerFrame): boolean
 }
 
 const TIMEOUT_US = 5_000_000
 
-/** Requests blocks of producer ids from the controller. If a response is lost, its block is never used: there are enough ids. */
+/**
+ * Requests blocks of producer IDs from the controller. A lost response wastes a block, which is harmless because IDs
+ * are plentiful.
+ */
 export class ProducerIdRequests {
   private readonly deps: ProducerIdRequestsDeps
   private readonly pending = new Map<number, { readonly done: Done; readonly timer: Timer }>()
@@ -39,7 +42,6 @@ export class ProducerIdRequests {
     else pending?.done(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, -1, 0)
   }
 
-  /** The session ended. */
   sessionLost(): void {
     const all = [...this.pending.keys()]
     for (const requestId of all) this.fail(requestId)

@@ -8,11 +8,14 @@ export interface QuarantineReportsDeps {
   readonly timers: Timers
   readonly metadata: MetadataRefresh
   brokerEpoch(): number
-  /** False while there is no active session. */
+  /** Sends a frame to the controller. Returns false if there is no active session. */
   sendFrame(frame: BrokerFrame): boolean
 }
 
-/** Replicas that the controller has to remove from ISR and ELR. Each is reported to every new controller until the image shows that it is done. */
+/**
+ * Asks the controller to remove quarantined replicas from the ISR and ELR. Each report is resent to every new
+ * controller until the metadata shows the removal.
+ */
 export class QuarantineReports {
   private readonly deps: QuarantineReportsDeps
   private readonly reports = new Map<string, QuarantinedPartition>()
@@ -22,7 +25,10 @@ export class QuarantineReports {
     this.deps = deps
   }
 
-  /** To be called again when the partition changes: the controller may have made another decision in between. Sends each partition epoch once. */
+  /**
+   * Reports a replica, at most once per partition epoch. Call it again whenever the partition changes, because a newer
+   * controller decision may have superseded the report.
+   */
   report(report: QuarantinedPartition): void {
     const key = `${report.topicId}/${report.partition}`
     if (this.reports.get(key)?.partitionEpoch === report.partitionEpoch) return
@@ -30,7 +36,10 @@ export class QuarantineReports {
     if (this.unsent.push(report) === 1) this.deps.timers.endOfTurn(() => this.flush())
   }
 
-  /** Calls `ignored` if `isWaiting` is still true once this broker has applied the controller's decisions on all reports so far. */
+  /**
+   * Waits until this broker has applied the controller's decisions on all reports so far. Then calls `ignored` if
+   * `isWaiting` is still true.
+   */
   onIgnored(isWaiting: () => boolean, ignored: () => void): void {
     const { timers, metadata } = this.deps
     timers.after(CHECK_US, () => {
@@ -42,12 +51,12 @@ export class QuarantineReports {
     })
   }
 
-  /** The replica is in neither ISR nor ELR any more, or no longer exists. */
+  /** Stops reporting a replica that has left the ISR and ELR or no longer exists. */
   done(topicId: Uuid, partition: number): void {
     this.reports.delete(`${topicId}/${partition}`)
   }
 
-  /** A session became active. */
+  /** Resends all reports. Called when a controller session becomes active. */
   resend(): void {
     this.unsent = [...this.reports.values()]
     this.flush()

@@ -12,8 +12,8 @@ export function refusedError(error: number, message: string): MillraceError {
 }
 
 /**
- * Stops a broker that has applied an entry which the controllers have lost. It first looks for another controller for a session timeout: the
- * one that rejects it may be a restored node that leads by itself, apart from the real quorum.
+ * Stops a broker that has applied metadata that the controllers have lost. It first spends one session timeout looking
+ * for another controller, because the rejection may come from a restored node that is acting outside the real quorum.
  */
 export class MetadataDivergence {
   private readonly world: Pick<World, 'clock' | 'fatal'>

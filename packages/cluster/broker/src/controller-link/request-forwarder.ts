@@ -14,13 +14,15 @@ interface Pending {
   readonly request: ForwardRequest
   readonly done: Done
   readonly timer: Timer
-  /** What is sent instead of the request if it could not be sent at once; null: the request itself. */
+  /** The rewritten request to send if the original is delayed, or null to send the original. */
   readonly late: DelayedDeletion | null
   readonly topics: NamedTopics
   isLate: boolean
-  /** It was sent on the current session. */
+  /** Whether the request was sent on the current session. */
   sent: boolean
-  /** The metadata index of the controller's decision. The response is sent once this broker's image has reached it. */
+  /**
+   * The controller's response and its metadata index. The client receives it once this broker has applied that index.
+   */
   decided: { readonly index: number; readonly body: Uint8Array } | null
 }
 
@@ -28,25 +30,25 @@ export interface RequestForwarderDeps {
   readonly timers: Timers
   readonly brokerId: number
   readonly image: Pick<ClusterImage, 'topicByName'>
-  /** The last entry to which this broker has reacted. */
+  /** The index of the last metadata entry that this broker has processed. */
   readonly followed: { readonly index: number }
-  /** False while there is no active session. */
+  /** Sends a frame to the controller. Returns false if there is no active session. */
   sendFrame(frame: BrokerFrame): boolean
 }
 
 /** How many forwarded requests may wait. Further ones fail with NOT_CONTROLLER. */
 const MAX_PENDING = 10_000
-/** What fits into one frame between nodes. Real admin requests are much smaller. */
+/** The largest request that fits into one inter-node frame. Real admin requests are much smaller. */
 const MAX_BYTES = 8 << 20
 const REFRESH_RETRY_US = 100_000
 
 /**
- * Forwards admin requests to the active controller. A request that could not be sent yet waits for the next controller until it times
- * out, and so does one that a controller has certainly not executed. If that is uncertain, the request is not sent again, and the client gets
+ * Forwards admin requests to the active controller. A request that was not sent, or definitely not executed, waits for
+ * the next controller until it times out. A request that may have been executed is never resent, and fails with
  * REQUEST_TIMED_OUT.
  *
- * A delayed request must not change a topic that was recreated under the same name. Deletions are sent with the ids of their topics. Other
- * requests know only names, so they wait until this broker has the controller's metadata, and are rejected if a topic was replaced.
+ * A delayed request must not change a topic that was recreated under the same name. Deletions are therefore sent with
+ * topic IDs. Other requests only have names, so they wait for fresh metadata and are rejected if a topic was recreated.
  */
 export class RequestForwarder {
   private readonly deps: RequestForwarderDeps
@@ -85,7 +87,10 @@ export class RequestForwarder {
     if (areNamed) this.sendNamed()
   }
 
-  /** Sends the delayed requests that name topics, once this broker knows that none was recreated. Retries until they time out. */
+  /**
+   * Refreshes the metadata, then sends the delayed requests whose topics have not been recreated. Retries until the
+   * requests time out.
+   */
   private sendNamed(): void {
     this.metadata.refresh((isCurrent) => {
       const late = [...this.pending.values()].filter(({ sent, isLate, topics }) => !sent && isLate && !topics.isEmpty)
@@ -100,7 +105,6 @@ export class RequestForwarder {
     })
   }
 
-  /** The session ended. */
   sessionLost(): void {
     for (const pending of this.pending.values())
       if (pending.sent && pending.decided === null) this.finish(pending, ErrorCode.REQUEST_TIMED_OUT, null)
@@ -110,7 +114,8 @@ export class RequestForwarder {
     const pending = this.pending.get(reply.requestId)
     if (pending === undefined || pending.decided !== null) return
     if (reply.error === ErrorCode.NOT_CONTROLLER) {
-      // A controller of an older release returns the same error even if its successor may still execute the request.
+      // Do not resend if the reply has no index. Older controllers return NOT_CONTROLLER even when their successor may
+      // still execute the request.
       if (reply.index === -1) return this.finish(pending, ErrorCode.REQUEST_TIMED_OUT, null)
       pending.sent = false
       return
@@ -124,14 +129,14 @@ export class RequestForwarder {
     this.applied()
   }
 
-  /** The image of this broker was updated. */
+  /** Completes the requests whose changes this broker has now applied. */
   applied(): void {
     for (const pending of this.pending.values())
       if (pending.decided !== null && pending.decided.index <= this.deps.followed.index)
         this.finish(pending, ErrorCode.NONE, pending.decided.body)
   }
 
-  /** This broker stops, after the session has ended. */
+  /** Called at broker shutdown, after the controller session has ended. */
   end(): void {
     const all = [...this.pending.values()]
     for (const pending of all)

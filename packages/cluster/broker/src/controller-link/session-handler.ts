@@ -1,24 +1,24 @@
 import type { ClockReading, ControllerFrame, Heartbeat, Hello, Register } from '@millrace/rpc'
 
 export type ControllerFrameOf<K extends ControllerFrame['kind']> = Extract<ControllerFrame, { kind: K }>
-/** Frames that the controller sends on an active session, without those that the session handles itself. */
+/** The controller frames that an active session passes on to its handler. */
 export type SessionFrame = ControllerFrameOf<
   'records' | 'snapshot' | 'alterReply' | 'forwardReply' | 'producerIds' | 'tiersReply'
 >
 
 /** The broker's side of the session: what it sends, and how it reacts. */
 export interface ControllerSessionHandler {
-  /** The last metadata entry to which the broker has reacted. */
+  /** The index of the last metadata entry that the broker has processed. */
   readonly followedIndex: number
   hello(): Hello
   register(): Register
   heartbeat(): Heartbeat
   /** Milliseconds until the next heartbeat. */
   heartbeatMs(): number
-  /** The controller accepted the registration. Returns why this broker can't accept the controller, or null. */
+  /** Called when the controller accepts the registration. Returns a reason to reject this controller, or null. */
   registered(registered: ControllerFrameOf<'registered'>): string | null
   registrationRefused(refused: ControllerFrameOf<'registrationRefused'>): void
-  /** From now on frames can be sent. */
+  /** Called when the session becomes active and frames can be sent. */
   active(): void
   /** The session ended: requests without a response are lost. */
   lost(): void
@@ -26,11 +26,11 @@ export interface ControllerSessionHandler {
   connectionLost(controllerId: number): void
   /** The controller confirmed the broker epoch in an exchange that began after the last pause of this process. */
   epochConfirmed(): void
-  /** `confirmedUs` has advanced. */
+  /** Called when the controller has confirmed a newer heartbeat (see `confirmedUs`). */
   metadataConfirmed(): void
   heartbeatAcknowledged(reply: ControllerFrameOf<'heartbeatReply'>): void
   clocksReported(clocks: readonly ClockReading[], sentUs: number): void
-  /** The controller still leads, and the registration or a heartbeat waits for its turn. */
+  /** Called on a keep-alive: the controller is still active, and our registration or heartbeat is in its queue. */
   keptAlive(): void
   mayShutDown(): void
   received(frame: SessionFrame): void

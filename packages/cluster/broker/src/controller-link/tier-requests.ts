@@ -8,15 +8,15 @@ type Done = (error: ErrorCode) => void
 export interface TierRequestsDeps {
   readonly timers: Timers
   readonly session: { readonly controllerVersion: number }
-  /** The last entry to which this broker has reacted. */
+  /** The index of the last metadata entry that this broker has processed. */
   readonly followed: { readonly index: number }
   brokerEpoch(): number
-  /** False while there is no active session. */
+  /** Sends a frame to the controller. Returns false if there is no active session. */
   sendFrame(frame: BrokerFrame): boolean
 }
 
 interface Request {
-  /** A commit, the id of a purged topic, or a generation. */
+  /** The change to request: a tier commit, the ID of a purged topic, or a proposed tier generation. */
   readonly item: TierCommit | Uuid | number
   readonly done: Done
   readonly timer: Timer
@@ -24,7 +24,10 @@ interface Request {
 
 interface Batch {
   readonly requestId: number
-  /** In the order of the reply's errors. Generations come last, and have none. */
+  /**
+   * The requests, in the same order as the error codes in the reply. Generation proposals come last and have no error
+   * code.
+   */
   readonly requests: readonly Request[]
   reply: Reply | null
 }
@@ -34,8 +37,9 @@ const BATCH_REQUESTS = 500
 const ITEM_ORDER = ['object', 'string', 'number']
 
 /**
- * Asks the controller to change log starts and the metadata of tiered storage, with one batch in flight. Requests are idempotent, so they are sent again
- * on each new session until their deadline. A callback runs once, never during the call, and not after the broker has stopped.
+ * Asks the controller to update log start offsets and tiered storage metadata, with one batch in flight. Requests are
+ * idempotent, so they are resent on each new session until their deadline. Each callback runs once, asynchronously,
+ * unless the broker stops first.
  */
 export class TierRequests {
   private readonly deps: TierRequestsDeps
@@ -49,8 +53,10 @@ export class TierRequests {
   }
 
   /**
-   * NONE means that this broker's image and replicas have the change. An error does not prove the opposite, because an earlier attempt may
-   * have succeeded: only the head shows that. After REQUEST_TIMED_OUT the change may still be committed.
+   * Commits a change. NONE means that this broker's image and replicas have applied it.
+   *
+   * After an error, check the partition's tier head, because an earlier attempt may have succeeded. After
+   * REQUEST_TIMED_OUT the change may still be committed later.
    */
   commit(commit: TierCommit, done: Done): void {
     this.add(commit, done)
@@ -61,12 +67,15 @@ export class TierRequests {
     this.add(topicId, done)
   }
 
-  /** Proposes a `tierGeneration`. NONE means that the image has all that the controller had decided then, with or without this proposal. */
+  /**
+   * Proposes a `tierGeneration`. NONE does not mean that it was accepted, only that the image now reflects the
+   * controller's decision.
+   */
   proposeGeneration(generation: number, done: Done): void {
     this.add(generation, done)
   }
 
-  /** Proposes a `tierClaim`. It is sent at most once, and only the image shows the result. */
+  /** Proposes a `tierClaim`, without retries. The outcome is visible only in the metadata image. */
   proposeClaim(claim: Uuid): void {
     const brokerEpoch = this.deps.brokerEpoch()
     this.deps.sendFrame({
@@ -80,7 +89,9 @@ export class TierRequests {
     })
   }
 
-  /** A session became active. The reply to a batch of the previous one will not come. */
+  /**
+   * Called when a new session becomes active. An unanswered batch from the previous session is given up and sent again.
+   */
   sessionOpened(): void {
     if (this.batch?.reply === null) this.batch = null
     this.flush()
@@ -92,7 +103,7 @@ export class TierRequests {
     this.applied()
   }
 
-  /** This broker has reacted to more metadata. */
+  /** Called when this broker has applied more metadata. */
   applied(): void {
     const { requests = [], reply = null } = this.batch ?? {}
     if (reply === null || reply.index > this.deps.followed.index) return

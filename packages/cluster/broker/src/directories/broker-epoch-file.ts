@@ -4,8 +4,10 @@ import type { LogDirectories } from './log-directories.ts'
 const NAME = 'broker-epoch'
 
 /**
- * Writes the broker epoch into every log directory, because any may be removed, as part of a clean shutdown. The next registration reports it, and so proves that this
- * broker lost no records in between. To be called before the directories are closed: the file is valid only with their clean-shutdown markers.
+ * Saves the broker epoch during a clean shutdown. The next registration reports it as proof that no records were lost.
+ * It is written to every log directory, because any of them may be removed.
+ *
+ * Call it before closing the directories. The file is valid only together with their clean-shutdown markers.
  */
 export function writeBrokerEpoch(
   { disk, log }: Pick<World, 'disk' | 'log'>,
@@ -30,7 +32,10 @@ export function writeBrokerEpoch(
     })
 }
 
-/** The epoch that the last incarnation wrote; -1 if there is none, or if a directory with logs was not closed cleanly. */
+/**
+ * Reads the broker epoch saved at the last shutdown. The result is -1 if there is none, or if any directory with logs
+ * was not closed cleanly.
+ */
 export function readBrokerEpoch(
   disk: Disk,
   { usable }: Pick<LogDirectories, 'usable'>,

@@ -4,7 +4,7 @@ import type { LogDirectory } from './log-directory.ts'
 import { readNumber, writeNumber } from './number-file.ts'
 
 const NAME = 'directory-stamp'
-/** Stamps are advanced no more often than this. */
+/** The minimum interval between two advances of the generations. */
 const MIN_INTERVAL_US = 1_000_000
 /** How often generations are advanced while records are being appended. */
 const DEFAULT_INTERVAL_US = 60_000_000
@@ -13,15 +13,18 @@ export interface DirectoryGenerationsDeps {
   readonly world: World
   /** How many batches were appended since the start. */
   appended(): number
-  /** The new generations are on disk; the controller should know them. */
+  /** Called when the new generations are on disk and should be reported to the controller. */
   advanced(): void
 }
 
 /**
- * Generations by which the controller detects that a log directory was restored from an older copy, such as a disk snapshot. A generation is a
- * number in a file. It is advanced when the directory has records that an older copy lacks: first on disk, then in a heartbeat to the
- * controller, which writes it into the metadata log. So a directory whose generation is lower than that in the metadata log is an older copy.
- * The number is the wall clock's time, or the last generation plus one if the clock was set back.
+ * Lets the controller detect a log directory that was restored from an older copy, such as a disk snapshot.
+ *
+ * Each directory stores a generation number, which is advanced after it receives new records. The number is written to
+ * disk first, then sent in a heartbeat and recorded in the metadata log. A directory whose generation is below the
+ * recorded one must be an older copy.
+ *
+ * A generation is the wall-clock time, or the previous generation plus one if the clock was set back.
  */
 export class DirectoryGenerations {
   private readonly deps: DirectoryGenerationsDeps
@@ -41,7 +44,7 @@ export class DirectoryGenerations {
     this.directories = directories
   }
 
-  /** The generations on disk, of the directories that are not offline. */
+  /** The persisted generation of each online directory. */
   get list(): readonly DirectoryGeneration[] {
     return this.usable.flatMap(({ directoryId }) => {
       const generation = this.generations.get(directoryId)
@@ -63,7 +66,7 @@ export class DirectoryGenerations {
     this.forEachDirectory(readOne, done)
   }
 
-  /** From now on generations are advanced. */
+  /** Starts advancing the generations. */
   start(): void {
     this.running = true
   }
@@ -80,7 +83,7 @@ export class DirectoryGenerations {
     }
   }
 
-  /** Advances the generations of all directories: now, or a second after the last time. */
+  /** Advances the generations of all directories, delaying if the last advance was less than a second ago. */
   advance(): void {
     const { clock, timers } = this.deps.world
     if (!this.running || this.timer !== null) return
@@ -92,7 +95,7 @@ export class DirectoryGenerations {
     })
   }
 
-  /** Advances the generations once a minute if records were appended since. To be called often. */
+  /** Advances the generations once a minute if there were appends. Call it frequently. */
   tick(): void {
     const due = this.deps.world.clock.monotonicUs() - this.advancedUs >= DEFAULT_INTERVAL_US
     if (due && this.deps.appended() !== this.appendsAtAdvance) this.advance()
@@ -115,7 +118,8 @@ export class DirectoryGenerations {
       const generation = Math.max((this.generations.get(directoryId) ?? 0) + 1, world.clock.wallMs())
       const write = writeNumber(world.disk, path, NAME, generation)
       write((error) => {
-        // Without a new generation the controller may not recognise an older copy; nothing else depends on it. A full disk is logged elsewhere.
+        // A failed write is not fatal: at worst, the controller fails to detect a restored copy. A full disk is logged
+        // elsewhere.
         if (error === null) this.generations.set(directoryId, generation)
         else if (error.code !== 'ENOSPC')
           world.log.warn({ directory: path, error }, 'cannot write the stamp of a log directory')

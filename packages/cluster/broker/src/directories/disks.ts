@@ -29,13 +29,13 @@ export class Disks {
     this.moveList = new MoveList(world, directories)
   }
 
-  /** To be called once the directories are open. */
+  /** Loads the broker's state files. Call it once the directories are open. */
   loadState(done: () => void): void {
     const readClock = (): void => this.clockCheckpoints.read(this.generations.list, done)
     this.generations.read(() => this.usedProducerIds.read(() => this.moveList.load(readClock)))
   }
 
-  /** To be called before the directories are closed. */
+  /** Finishes writing the broker's state files. Call it before the directories are closed. */
   saveState(done: () => void): void {
     this.usedProducerIds.end(() => this.clockCheckpoints.end(() => this.moveList.flush(done)))
   }

@@ -2,8 +2,8 @@ import type { Disk, Done, File } from '@millrace/base'
 import type { LogDirectory } from './log-directory.ts'
 
 /**
- * The disk for the broker's own small files in its log directories. A call that hangs makes its directory stalled, and then fails, so that no start,
- * registration or shutdown waits for it.
+ * Wraps the disk for the broker's small state files. A call that hangs marks its directory as stalled and then fails,
+ * so that it cannot block startup, registration or shutdown.
  */
 export function failFastDisk(disk: Disk, directories: readonly LogDirectory[]): Disk {
   const longestFirst = directories.toSorted((a, b) => b.path.length - a.path.length)
@@ -34,7 +34,10 @@ export function failFastDisk(disk: Disk, directories: readonly LogDirectory[]): 
   }
 }
 
-/** Its calls are made also during a stall, so that it is closed when the disk responds again. */
+/**
+ * Wraps an open file to fail fast. Calls still reach the disk during a stall, so that the file gets closed when the
+ * disk recovers.
+ */
 function failFastFile(file: File, directory: LogDirectory | undefined): File {
   if (directory === undefined) return file
   return {

@@ -26,7 +26,7 @@ import { DirectoryQueues } from './directory-queues.ts'
 import { type FoundLog, LogDirectory } from './log-directory.ts'
 import { UnclaimedLogs } from './unclaimed-logs.ts'
 
-/** For logs that have no replica yet. */
+/** No-op event handlers for logs that have no replica yet. */
 const NO_EVENTS: LogEvents = { durable: () => {}, failed: () => {} }
 
 const RETRY_US = 1_000_000
@@ -45,7 +45,7 @@ export interface LogDirectoriesEvents {
   failed(directory: LogDirectory): void
   /** A directory became full or stalled, or accepts records again. */
   capacityChanged(): void
-  /** A disk that did not keep up has caught up. */
+  /** Called when an overloaded disk has caught up. */
   caughtUp(): void
 }
 
@@ -56,7 +56,7 @@ export class LogDirectories {
   private readonly world: World
   private readonly partitionLogger: PartitionLogger
   private readonly unclaimed = new UnclaimedLogs()
-  /** The log directories with an unreadable partition directory, by `<topic>-<partition>`. */
+  /** Maps each unreadable partition directory (`<topic>-<partition>`) to the log directory that contains it. */
   private readonly unreadable = new Map<string, string>()
   private readonly queues = new DirectoryQueues()
   private events: LogDirectoriesEvents | null = null
@@ -92,12 +92,15 @@ export class LogDirectories {
     for (const directory of this.list) directory.isCordonedInFile = cordonsPath(cordons, directory.path)
   }
 
-  /** To be called once, before `open`: the listener is built after this. */
+  /** Injects the listener, which is built after this object. Call it once, before `open`. */
   connect(events: LogDirectoriesEvents): void {
     this.events = events
   }
 
-  /** Recovers all directories in parallel. One that cannot be opened is offline; `done` gets an error if all are. */
+  /**
+   * Recovers all directories in parallel. A directory that fails to open goes offline. `done` receives an error only if
+   * all of them fail.
+   */
   open(done: Done<void>): void {
     const { usable } = this
     const damaged: DamagedLog[] = []
@@ -117,7 +120,8 @@ export class LogDirectories {
           this.logOpened(directory, opened.logs.length)
         }
         if (--left > 0) return
-        // Only the metadata distinguishes a quarantined log from a quarantined duplicate. A replica that claims such a log reports it then.
+        // If a partition has both a quarantined log and an intact one, only the metadata says which is current. Defer
+        // the report until a replica claims the quarantined log.
         const isDecided = (log: DamagedLog): boolean => !this.unclaimed.isQuarantinedBesideAnother(log)
         this.damaged.push(...damaged.filter(isDecided))
         done(this.usable.length > 0 ? null : (this.list[0]?.failure ?? null))
@@ -129,7 +133,7 @@ export class LogDirectories {
     for (const { logs } of this.list) logs.stopWaiting()
   }
 
-  /** Those that are not offline. */
+  /** The directories that are online. */
   get usable(): readonly LogDirectory[] {
     return this.list.filter(({ failure }) => failure === null)
   }
@@ -138,7 +142,7 @@ export class LogDirectories {
     return this.list.filter(({ failure }) => failure !== null)
   }
 
-  /** Otherwise a log that seems to be missing may be in a directory that can't be read. */
+  /** Whether all directories are online. If not, a log that seems to be missing may be in an offline directory. */
   get areAllOnline(): boolean {
     return this.offline.length === 0
   }
@@ -148,7 +152,10 @@ export class LogDirectories {
     return this.usable.some((directory) => directory.directoryId === directoryId)
   }
 
-  /** Takes a directory offline until the next start, because a disk that failed once can't be trusted. Stops the node if it was the last one. */
+  /**
+   * Takes a directory offline until the next restart, because a failed disk cannot be trusted. Stops the node if no
+   * online directory remains.
+   */
   fail(directory: LogDirectory, error: IoError): void {
     if (directory.failure !== null || this.stopped) return
     directory.failure = error
@@ -157,7 +164,10 @@ export class LogDirectories {
     this.events?.failed(directory)
   }
 
-  /** Returns the log of a partition that was found at startup; if there are several, that in the directory which the metadata assigns. */
+  /**
+   * Claims the log that was found for a partition at startup. If there are several, prefers the one in the assigned
+   * directory.
+   */
   claim(image: PartitionImage, assigned: Uuid | null): FoundLog | null {
     const found = this.unclaimed.claim(image, assigned)
     if (found === null) return null
@@ -176,7 +186,10 @@ export class LogDirectories {
     return this.unreadable.get(logDirectoryName(image)) ?? null
   }
 
-  /** Where to create a log: the directory that the metadata assigns, else the one with the fewest replicas, if possible one that accepts records. Null if none is usable. */
+  /**
+   * Chooses the directory for a new log: the assigned one, or else the one with the fewest replicas, preferring
+   * writable directories. Returns null if none is usable.
+   */
   choose(assigned: Uuid | null): LogDirectory | null {
     const { usable } = this
     const fewest = (best: LogDirectory | null, each: LogDirectory): LogDirectory =>
@@ -189,8 +202,8 @@ export class LogDirectories {
   }
 
   /**
-   * Creates the log of a partition, after other operations on a directory of that name. Retries while the disk is full and `wanted` is true.
-   * `done` gets null if the directory failed, or the log is no longer wanted.
+   * Creates a partition's log, after any pending operations on the same path. If the disk is full, retries while
+   * `wanted` returns true. `done` receives null if the directory fails or the log is no longer wanted.
    */
   create(
     directory: LogDirectory,
@@ -198,7 +211,7 @@ export class LogDirectories {
     wanted: () => boolean,
     done: (found: FoundLog | null) => void,
   ): void {
-    // A log that still has this name belongs to a deleted topic, or its topic id is damaged.
+    // Move aside any existing log with this name. It belongs to a deleted topic or has a corrupt topic ID.
     this.moveAsideIf(
       ({ log, directory: at }) =>
         log.partition === request.partition && log.topic === request.topic && at === directory,
@@ -208,7 +221,8 @@ export class LogDirectories {
         { directory, name: logDirectoryName(request), wanted },
         (callback: Done<PartitionLog>) => directory.logs.create({ ...request, events: NO_EVENTS }, callback),
         (log) => {
-          // First, because it deletes the log again if it is no longer wanted. The next task needs the directory's name.
+          // Call `done` before starting the next task. It deletes the log if that is no longer wanted, which frees the
+          // path for the next task.
           done(log === null ? null : { directory, log })
           ended()
         },
@@ -216,7 +230,10 @@ export class LogDirectories {
     )
   }
 
-  /** Moves a damaged log aside and creates an empty one. If it is no longer `wanted` before it was moved, it is deleted. */
+  /**
+   * Moves a damaged log aside and creates an empty one. If `wanted` turns false before the move, the log is deleted
+   * instead.
+   */
   // oxlint-disable-next-line max-params -- the log, its settings, and the two callbacks of `create`.
   replace(
     { directory, log }: FoundLog,
@@ -239,7 +256,10 @@ export class LogDirectories {
     if (directory.failure === null) directory.logs.delete(log)
   }
 
-  /** Removes the log that a move has left over. It goes to stray/ if the one that counts is not intact. */
+  /**
+   * Deletes the duplicate log left by a disk move. If the log that we keep is not intact, moves the duplicate to stray/
+   * instead.
+   */
   dropDuplicate(duplicate: FoundLog, kept: FoundLog): void {
     if (kept.directory.failure === null && kept.log.quarantined === null) return this.delete(duplicate)
     duplicate.directory.replicas--
@@ -254,18 +274,18 @@ export class LogDirectories {
   deleteIf(isLeftOver: (found: FoundLog) => boolean): void {
     for (const { directory, log } of this.unclaimed.take(isLeftOver)) {
       if (directory.failure !== null) continue
-      // Nobody reads it, and the move may need its space.
+      // Delete the files immediately: the log has no readers, and the disk move may need the space.
       log.configure({ ...DEFAULT_LOG_CONFIG, fileDeleteDelayMs: 0 })
       directory.logs.delete(log)
     }
   }
 
-  /** Runs a task when no other one uses the name of this log in the directory. */
+  /** Runs a task with exclusive use of this log's path in the directory. */
   withName(directory: LogDirectory, log: PartitionLog, task: (ended: () => void) => void): void {
     this.queues.run(logPath(directory, log), task)
   }
 
-  /** Uses a repaired log from now on. A new topic with the same name waits for it. */
+  /** Puts a repaired log into use. Creating a new log at the same path waits until this finishes. */
   acceptRepair({ directory, log }: FoundLog, done: () => void): void {
     this.queues.run(logPath(directory, log), (ended) =>
       log.acceptRepair((error) => {
@@ -276,7 +296,7 @@ export class LogDirectories {
     )
   }
 
-  /** Moves unclaimed logs aside for which `isStray` is true: this broker has no replica for them. */
+  /** Moves aside the unclaimed logs that match `isStray`, meaning that this broker has no replica for them. */
   moveAsideIf(isStray: (found: FoundLog) => boolean): void {
     for (const stray of this.unclaimed.take(isStray)) {
       const { topic, partition, topicId } = stray.log
@@ -315,7 +335,7 @@ export class LogDirectories {
     for (const directory of this.usable) directory.logs.compact(settings)
   }
 
-  /** The broker stops: from now on only `close` reports failures. */
+  /** Called at shutdown. From now on, only `close` reports failures. */
   stop(): void {
     this.stopped = true
   }
@@ -328,7 +348,7 @@ export class LogDirectories {
     const closed = ({ path, failure }: LogDirectory, error: IoError | null): void => {
       if (error !== null) clean = false
       const event = `log directory ${path} was not closed cleanly: its logs are recovered at the next start`
-      // An earlier failure is in the log already.
+      // If the directory failed earlier, that has already been logged.
       if (error !== null && failure === null) this.world.log.error({ directory: path, error }, event)
       if (--left === 0) done(clean)
     }
@@ -348,7 +368,8 @@ export class LogDirectories {
       const retries = isResourceShortage(error)
       const fields = { directory: directory.path, folder: name, reason: error.message }
       const event = `cannot create or move directory ${name}${retries ? ': retrying every second' : ''}`
-      // On Windows a deleted log keeps its name for a moment. The directory reports it if that lasts.
+      // Do not log EBUSY: Windows briefly keeps a deleted log's name reserved. The storage layer reports it if it
+      // persists.
       if (!isRetry && error.code !== 'EBUSY') world.log.error(fields, event)
       if (retries) return void world.timers.after(RETRY_US, () => this.attempt({ ...task, isRetry: true }, call, done))
       if (error.code !== 'EEXIST') this.fail(directory, error)
@@ -383,7 +404,10 @@ function logDirectoryName({ topic, partition }: Pick<CreateLog, 'topic' | 'parti
   return `${topic}-${partition}`
 }
 
-/** Tasks wait only for those in the same log directory, because the disk of another one may hang. */
+/**
+ * Returns the key that serializes tasks on a log. It includes the log directory, so that a hung disk cannot block tasks
+ * on other disks.
+ */
 function logPath({ path }: LogDirectory, log: Pick<CreateLog, 'topic' | 'partition'>): string {
   return `${path}/${logDirectoryName(log)}`
 }

@@ -17,20 +17,20 @@ export class LogDirectory {
   readonly logs: LogStorage
   readonly path: string
   readonly directoryId: Uuid
-  /** `cordoned.log.dirs` of server.properties names it. */
+  /** Whether `cordoned.log.dirs` in server.properties lists this directory. */
   isCordonedInFile = false
-  /** Why the directory is offline. Stays so until the next start of the broker. */
+  /** The error that took the directory offline, or null. It stays offline until the broker restarts. */
   failure: IoError | null
-  /** Why the disk accepts no records, as far as the replicas of this directory know. */
+  /** Why the disk rejects writes, as last reported to this directory's replicas. */
   lastUnwritableReason: UnwritableReason | null = null
   /** How many replicas have their log here. */
   replicas = 0
   /** The last shutdown was clean: no log needs recovery. */
   clean = false
-  /** It had no logs at startup, like a disk that was just added. */
+  /** Whether the directory had no logs at startup, as with a newly added disk. */
   wasEmpty = false
   private readonly timers: Timers
-  /** Each aborts a pending disk call. */
+  /** The functions that abort the pending disk calls. */
   private readonly waiting = new Set<() => void>()
 
   constructor(logs: LogStorage, failure: IoError | null, timers: Timers) {
@@ -45,7 +45,7 @@ export class LogDirectory {
     return this.logs.stalled ? 'stalled' : this.logs.full ? 'full' : null
   }
 
-  /** How much can be added before the directory is full; negative if it is. */
+  /** The bytes that can be added before the directory is full. Negative if it is already full. */
   get spareBytes(): number {
     return this.logs.full ? -1 : this.logs.usableBytes - this.logs.neededBytes
   }
@@ -55,8 +55,10 @@ export class LogDirectory {
   }
 
   /**
-   * Wraps the callback of a call to this disk: it gets EAGAIN when the disk is stalled, and the late result is dropped. That code tells a reader
-   * that the disk may still write to its memory, so the error of an offline directory must not replace it.
+   * Wraps a disk callback so that it fails with EAGAIN if the disk stalls. The late result is dropped.
+   *
+   * EAGAIN warns a reader that the disk may still write into its buffer, so this code is used even if the directory has
+   * gone offline.
    */
   failOnStall<T>(done: Done<T>): Done<T> {
     const giveUp = (): void => this.refuse(done, this.stallError())
@@ -76,7 +78,7 @@ export class LogDirectory {
     return new IoError('EAGAIN', this.path, 'the disk does not respond')
   }
 
-  /** To be called when the disk has become stalled. */
+  /** Fails all pending calls. Call it when the disk stalls. */
   failPendingCalls(): void {
     for (const giveUp of this.waiting) giveUp()
     this.waiting.clear()
@@ -92,7 +94,7 @@ export class LogDirectory {
     return this.logs.totalBytes > 0 && this.logs.totalBytes < Number.MAX_SAFE_INTEGER
   }
 
-  /** For the controller. */
+  /** The directory's state, as reported to the controller. */
   get report(): LogDirReport {
     const { directoryId, path, isCordonedInFile, logs } = this
     return { directoryId, path, isCordonedInFile, freeBytes: this.isMeasured ? Math.floor(logs.usableBytes) : 0 }
@@ -106,7 +108,7 @@ export class LogDirectory {
     return { ...common, state: this.unwritableReason ?? 'online', freeBytes, totalBytes }
   }
 
-  /** For DescribeLogDirs. */
+  /** The directory's error code in a DescribeLogDirs response. */
   get error(): ErrorCode {
     if (this.failure !== null) return ErrorCode.KAFKA_STORAGE_ERROR
     return this.stalled ? ErrorCode.REQUEST_TIMED_OUT : ErrorCode.NONE

@@ -1,4 +1,5 @@
-// A file with one number and its checksum. Without the checksum a flipped bit would give another number, which the controller would trust.
+// A file that holds one number and its checksum. Without the checksum, a bit flip would yield a wrong number that the
+// controller would trust.
 import { crc32 } from 'node:zlib'
 import { type Disk, type Done, readSmallFile, replaceSmallFile } from '@millrace/base'
 

@@ -5,7 +5,7 @@ import type { FoundLog } from './log-directory.ts'
 
 /** Logs that were found on disk at startup, until a partition claims them. */
 export class UnclaimedLogs {
-  /** By topic id and partition. Several where directories hold a log of the same partition. */
+  /** The logs, keyed by topic ID and partition. A partition can have logs in several directories. */
   private readonly logs = new Map<string, FoundLog[]>()
 
   add(found: FoundLog): void {
@@ -14,13 +14,15 @@ export class UnclaimedLogs {
     appendTo(this.logs, key, found)
   }
 
-  /** Whether the damage is that of a quarantined log, and the partition has another log that is not quarantined. */
+  /** Whether the damaged log is quarantined while the partition also has a log that is not. */
   isQuarantinedBesideAnother({ topicId, partition, reason }: DamagedLog): boolean {
     const reasons = (this.logs.get(toKey(topicId, partition)) ?? []).map(({ log }) => log.quarantined)
     return reasons.includes(reason) && reasons.includes(null)
   }
 
-  /** Removes and returns the log of a partition, that in the directory `assigned` if there are several. `others` remain unclaimed. */
+  /**
+   * Removes and returns a partition's log, preferring the one in the `assigned` directory. Any `others` stay unclaimed.
+   */
   claim(
     { topicId, topic, partition }: PartitionImage,
     assigned: Uuid | null,
@@ -28,7 +30,7 @@ export class UnclaimedLogs {
     const key = toKey(topicId, partition)
     const found = this.logs.get(key)
     if (found === undefined) return null
-    // A directory named after another topic has this topic id by accident: it is unknown whose records it holds.
+    // Skip a log that has this topic ID but another topic's name, because we cannot tell whose records it holds.
     const named = found.filter(({ log }) => log.topic === topic)
     const claimed = named.find(({ directory }) => directory.directoryId === assigned) ?? named[0]
     if (claimed === undefined) return null

@@ -5,11 +5,12 @@ import { readNumber, writeNumber } from './number-file.ts'
 const NAME = 'next-producer-id'
 
 /**
- * Persists the highest allocated producer id in each log directory. A registration reports it, so that controllers that were
- * restored from a backup do not allocate the same ids again: a partition would treat the batches of the new producer as duplicates.
+ * Persists the highest allocated producer ID in each log directory. The broker reports it when it registers, so that
+ * controllers restored from a backup do not reuse IDs. With a reused ID, the new producer's batches would be treated as
+ * duplicates.
  */
 export class UsedProducerIds {
-  /** All lower ids may be in use. */
+  /** The lowest producer ID that is known to be unused. */
   next = 0
   private readonly world: World
   private readonly directories: readonly LogDirectory[]
@@ -32,7 +33,7 @@ export class UsedProducerIds {
       })
   }
 
-  /** Call this with the value of the metadata whenever it changes. That also retries a failed write. */
+  /** Records the metadata's next producer ID. Call it on every metadata change, which also retries a failed write. */
   raise(next: number): void {
     this.next = Math.max(this.next, next)
     for (const directory of this.directories) this.write(directory)

@@ -1,14 +1,14 @@
 import type { World } from '@millrace/base'
 
 const MAX_CHUNK_BYTES = 1 << 20
-/** A chunk takes about this long at most, so that a new rate applies soon. */
+/** Chunks are sized to take about this long at most, so that a rate change takes effect quickly. */
 const CHUNK_SECONDS = 0.1
 
-/** Shares one rate between all copies of a broker. */
+/** Applies one rate limit to all of a broker's disk-to-disk copies. */
 export class CopyThrottle {
   private readonly world: World
   private readonly bytesPerSecond: () => number
-  /** The time at which the bytes so far are within the rate. */
+  /** The earliest time at which the rate limit allows more bytes. */
   private freeUs = 0
 
   constructor(world: World, bytesPerSecond: () => number) {
@@ -29,7 +29,7 @@ export class CopyThrottle {
     timers.after(Math.floor(waitUs), () => granted(bytes))
   }
 
-  /** For the last bytes of a copy, for which clients wait. */
+  /** Grants bytes without throttling. Used for the final pass of a copy, during which clients are blocked. */
   bypass(wantedBytes: number, granted: (bytes: number) => void): void {
     this.world.timers.after(0, () => granted(Math.min(wantedBytes, MAX_CHUNK_BYTES)))
   }

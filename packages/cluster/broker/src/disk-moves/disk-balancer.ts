@@ -9,7 +9,10 @@ import type { BrokerConfig } from '../types.ts'
 import { planDiskMoves, type PlannedDisk } from './disk-plan.ts'
 import type { RequestedMove } from './move-list.ts'
 
-/** Retention makes sizes rise and fall by whole segments. So a replica that was moved, or could not be, stays for this time. */
+/**
+ * How long the balancer leaves a replica alone after a move attempt. Retention changes sizes by whole segments, which
+ * could otherwise move it back and forth.
+ */
 const COOLDOWN_US = 6 * 3_600_000_000
 /** Bounds the work of one plan. */
 const MAX_PLANNED_MOVES = 100
@@ -27,7 +30,7 @@ interface Candidate {
   readonly sizeBytes: number
 }
 
-/** Decides when the disks of this broker are evened out, and which replicas may move for that. */
+/** Decides when to balance this broker's disks, and which replicas may be moved. */
 export class DiskBalancer {
   private readonly deps: DiskBalancerDeps
   private readonly excludedUntilUs = new WeakMap<ReplicaSlot, number>()
@@ -42,7 +45,7 @@ export class DiskBalancer {
     return balancerState(this.deps.image).status.state !== 'off'
   }
 
-  /** The next plan is made after `auto.balance.delay.ms`. */
+  /** Delays the next plan by `auto.balance.delay.ms`. */
   postpone(): void {
     this.quietSinceUs = this.deps.world.clock.monotonicUs()
   }
@@ -51,7 +54,10 @@ export class DiskBalancer {
     this.excludedUntilUs.set(slot, this.deps.world.clock.monotonicUs() + COOLDOWN_US)
   }
 
-  /** The moves to begin now. There are none while replicas move between brokers, which changes the sizes. */
+  /**
+   * Returns the moves to start now. Returns none during reassignments between brokers, because disk usage is still
+   * changing.
+   */
   plan(): readonly RequestedMove[] {
     const { world, config, image, directories } = this.deps
     if (!this.isEnabled || balancerState(image).moves.size > 0) return []

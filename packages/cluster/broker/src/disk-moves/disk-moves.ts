@@ -18,7 +18,7 @@ import { type MoveOutcome, ReplicaMove, type ReplicaMoveDeps } from './replica-m
 const PARALLEL_MOVES = 4
 const TICK_US = 1_000_000
 const RETRY_US = 5_000_000
-/** How long the directory is remembered for a replica that this broker does not have yet. */
+/** How long a requested target directory is remembered for a replica that has not arrived on this broker yet. */
 const ARRIVAL_TIMEOUT_US = 3_600_000_000
 
 interface DiskMovesDeps {
@@ -29,7 +29,7 @@ interface DiskMovesDeps {
   readonly replicaSet: ReplicaMoveDeps['replicaSet'] & { readonly isFollowing: boolean }
 }
 
-/** Accepts moves between the log directories of this broker, and runs a few at a time until each replica is where it should be. */
+/** Moves replicas between this broker's log directories on request, a few at a time. */
 export class DiskMoves implements LogDirMoves {
   private readonly env: BrokerEnv
   private readonly deps: DiskMovesDeps
@@ -64,12 +64,13 @@ export class DiskMoves implements LogDirMoves {
     for (const move of this.running.values()) move.stop()
   }
 
-  /** What the next heartbeat asks of the controller. */
+  /** The directory assignments to request in the next heartbeat. */
   get assignments(): readonly DirectoryAssignment[] {
     const requests = [...this.running.values()].flatMap(({ request }) => request ?? [])
     const { config } = this.env
     const { membership } = this.deps
-    // A move must not hide that the replica comes from a directory that was restored from a backup.
+    // Send no corrections while a directory is marked as restored from a backup. Reassigning its replicas would hide
+    // that they are stale.
     if (membership.image.brokers.get(config.nodeId)?.outdated.length !== 0) return requests
     for (const slot of this.corrections) {
       const { topicId, partition, leaderEpoch } = slot.image
@@ -118,7 +119,7 @@ export class DiskMoves implements LogDirMoves {
     if (slot?.phase === 'offline') return ErrorCode.KAFKA_STORAGE_ERROR
     const found = slot?.found ?? null
     const { directoryId } = target
-    // The current directory cancels a move, and a repeated request changes nothing.
+    // Skip these checks if the request cancels a move (by naming the current directory) or repeats an earlier request.
     if (found?.directory !== target && moveList.get({ topicId, partition })?.directoryId !== directoryId) {
       if (isLogDirCordoned(membership.image, config.nodeId, target)) return ErrorCode.INVALID_REPLICA_ASSIGNMENT
       if (target.stalled || (found?.log.sizeBytes ?? 0) > target.spareBytes) return ErrorCode.KAFKA_STORAGE_ERROR
@@ -143,7 +144,8 @@ export class DiskMoves implements LogDirMoves {
     if (!membership.serving() || replicaSet.isFollowing) return
     for (const wanted of moveList.all()) this.advance(wanted)
     for (const slot of slots.slots()) if (this.isMisplaced(slot)) this.corrections.add(slot)
-    // A copy that cannot be committed would take space and pause compaction for a whole rolling upgrade.
+    // Do not balance until the controllers support moves. Otherwise a copy would use space and pause compaction
+    // throughout a rolling upgrade.
     if (!membership.assignsDirectories || this.futureReplicas().length > 0) return this.balancer.postpone()
     const planned = this.balancer.plan()
     for (const move of planned) moveList.set(move)
@@ -173,7 +175,8 @@ export class DiskMoves implements LogDirMoves {
     if (isLogDirCordoned(membership.image, config.nodeId, target)) return `${target.path} is cordoned`
     if (!wanted.isAutomatic) return null
     if (!this.balancer.isEnabled) return 'automatic balancing was disabled'
-    // Nobody watches this move, and it pauses compaction and further balancing.
+    // Cancel an automatic move that cannot catch up. No operator is watching it, and it blocks compaction and further
+    // balancing.
     return this.running.get(slot)?.isOutpaced === true
       ? 'the copy does not catch up with the writes (raise auto.balance.bytes.per.second or the disk throttle)'
       : null
@@ -232,7 +235,10 @@ export class DiskMoves implements LogDirMoves {
     this.env.partitionLogger.error({ topic, partition }, event)
   }
 
-  /** If the assigned directory is offline, it may have a newer log than the one in use. */
+  /**
+   * Whether a replica's log is outside its assigned directory. False if that directory is offline, because it may hold
+   * a newer log.
+   */
   private isMisplaced(slot: ReplicaSlot): slot is ReplicaSlot & { readonly found: FoundLog } {
     const assigned = assignedDirectory(slot.image, this.env.config.nodeId)
     const { replica } = slot

@@ -1,23 +1,26 @@
-/** A log directory that may give and take replicas. */
+/** A log directory that can be the source or target of a move. */
 export interface PlannedDisk<R> {
   readonly capacityBytes: number
-  /** The size of all its replicas. */
+  /** The total size of the replicas in the directory. */
   readonly usedBytes: number
-  /** What it can take before it is full. */
+  /** The bytes that can be added before the directory is full. */
   readonly spareBytes: number
   readonly movable: readonly R[]
 }
 
-/** Two disks are even if the utilization of one is within this fraction of the other's. */
+/** Two disks count as balanced if their utilizations differ by no more than this fraction. */
 const TOLERANCE = 0.2
-/** A move must close this fraction of the gap between two disks to be worth its leader epoch. */
+/**
+ * A move must close at least this fraction of the gap between two disks, because every move costs a leader epoch bump.
+ */
 const MIN_EFFECT = 0.0001
 
 /**
- * Plans moves that even out the utilization of a broker's disks, the largest replicas first.
+ * Plans moves that even out the utilization of a broker's disks, starting with the largest replicas.
  *
- * A move closes a gap at most, and never reverses it. So each lowers the sum of squared utilizations, and no sequence of plans returns to
- * an earlier state. Sizes must change by more than the tolerance and `minGapBytes` before a replica can move back.
+ * A move never overshoots the gap between two disks. Each move therefore lowers the sum of squared utilizations, so
+ * plans cannot cycle. A replica can move back only after sizes change by more than both the tolerance and
+ * `minGapBytes`.
  */
 export function planDiskMoves<R extends { readonly sizeBytes: number }, D>(
   disks: readonly (D & PlannedDisk<R>)[],

@@ -9,10 +9,10 @@ export interface ReplicaId {
   readonly partition: number
 }
 
-/** The log directory in which a replica should be. */
+/** A request to move a replica to a log directory. */
 export interface RequestedMove extends ReplicaId {
   readonly directoryId: Uuid
-  /** The balancer chose it. */
+  /** Whether the disk balancer requested the move, rather than an operator. */
   readonly isAutomatic: boolean
 }
 
@@ -26,8 +26,8 @@ export function replicaKey({ topicId, partition }: ReplicaId): string {
 }
 
 /**
- * The moves that have not ended, in the order of their requests, so that they continue after a restart. Each log directory gets the whole
- * list, because any of them may be full or fail. The highest version counts. No record depends on this file.
+ * Persists unfinished moves in request order, so that they resume after a restart. Every log directory stores the whole
+ * list, because any of them may fill up or fail, and the highest version wins. Losing the list loses no records.
  */
 export class MoveList {
   private readonly world: World
@@ -54,7 +54,7 @@ export class MoveList {
     return this.moves.get(replicaKey(replica))
   }
 
-  /** Call `save` afterwards. */
+  /** Adds or replaces a move in memory. Call `save` to persist it. */
   set(move: RequestedMove): void {
     this.moves.set(replicaKey(move), move)
   }
@@ -81,7 +81,10 @@ export class MoveList {
       })
   }
 
-  /** `isSaved` is true if at least one directory has the list. Calls of one turn, and those during a write, share the next write. */
+  /**
+   * Persists the list. `isSaved` is true if at least one directory stored it. Calls made in the same turn, or during a
+   * write, are combined into one write.
+   */
   save(done: (isSaved: boolean) => void): void {
     this.waiting.push(done)
     if (this.isWriting) return

@@ -8,16 +8,25 @@ import { assignedDirectory } from '../replicas/partition-state.ts'
 import type { ReplicaSlot, SlotMove } from '../replicas/replica-slots.ts'
 import type { CopyThrottle } from './copy-throttle.ts'
 
-/** The replica is suspended when the copy lacks at most this much, or when a pass was so short that the next one will be, too. */
+/**
+ * The replica is suspended for the final pass once at most this many bytes remain to copy, or once a pass finishes very
+ * quickly.
+ */
 const LAST_PASS_BYTES = 1 << 20
 const SHORT_PASS = { us: 500_000, missingBytes: 64 << 20 }
-/** If the last pass takes longer, the move fails. Each retry would suspend the replica for as long again. */
+/**
+ * The move fails if its final pass takes longer than this. It is not retried, because each retry would suspend the
+ * replica just as long.
+ */
 const LAST_PASS_TIMEOUT_US = 10_000_000
 const RETRY_US = 1_000_000
-/** A copy catches up within this multiple of the log's size, unless the log is written at over 75% of the rate of the copy. */
+/**
+ * A move may copy this multiple of the log's size. That is enough to catch up, unless the write rate exceeds 75% of the
+ * copy rate.
+ */
 const TRANSFER_BUDGET_FACTOR = 4
 
-/** `interrupted`: it may be tried again. */
+/** The outcome of a move attempt. An `interrupted` move can be retried. */
 export type MoveOutcome =
   | { readonly kind: 'moved' }
   | { readonly kind: 'interrupted' | 'failed'; readonly reason: string }
@@ -36,29 +45,31 @@ export interface ReplicaMoveDeps {
 }
 
 /**
- * One attempt to move a replica to another log directory. Its commit point is the metadata record that assigns that directory.
+ * One attempt to move a replica to another log directory. Its commit point is the metadata record that assigns that
+ * directory.
  *
- * | phase      | replica   | what happens                                           | a restart uses       |
- * |------------|-----------|--------------------------------------------------------|----------------------|
- * | copying    | serves    | passes copy the files                                  | the source           |
- * | finishing  | suspended | the last pass; the copy becomes a log of the target    | the source           |
- * | committing | suspended | both logs are equal; the controller is asked to assign | the assigned one     |
- * | ended      | serves    | the other log is deleted                               | the assigned one     |
+ * | phase      | replica   | what happens                                           | a restart uses   |
+ * |------------|-----------|--------------------------------------------------------|------------------|
+ * | copying    | serves    | the files are copied in passes                         | the source       |
+ * | finishing  | suspended | the last pass; the copy becomes a log of the target    | the source       |
+ * | committing | suspended | both logs are equal; the controller is asked to assign | the assigned log |
+ * | ended      | serves    | the other log is deleted                               | the assigned log |
  *
- * A request is valid for one leader epoch, and the controller answers it by starting the next. So in any later epoch the metadata has the final
- * word, whatever became of the request. An attempt that is given up requests the source, because a leader cannot resume in its old epoch.
+ * An assignment request is valid for one leader epoch, and the controller answers it by bumping the epoch. In any later
+ * epoch, the metadata is therefore authoritative. An aborted attempt requests the source directory, because a suspended
+ * leader needs a new epoch to resume.
  */
 export class ReplicaMove implements SlotMove {
   readonly slot: ReplicaSlot
   readonly source: FoundLog
   readonly target: LogDirectory
-  /** To be sent with every heartbeat. */
+  /** The pending directory assignment, which is sent with every heartbeat. */
   request: DirectoryAssignment | null = null
   private readonly deps: ReplicaMoveDeps
   private readonly copy: LogCopy<PartitionLog>
   private phase: 'copying' | 'finishing' | 'committing' | 'ended' = 'copying'
   private installed: FoundLog | null = null
-  /** Set once the attempt is given up. */
+  /** Why the attempt was aborted, or null if it was not. */
   private failure: MoveOutcome | null = null
   private timer: Timer | null = null
   private budgetBytes: number
@@ -86,17 +97,20 @@ export class ReplicaMove implements SlotMove {
     return this.phase === 'finishing' || this.phase === 'committing'
   }
 
-  /** The copy has transferred a multiple of the log's initial size, and has not caught up. */
+  /** Whether the copy has used up its transfer budget without catching up with the log. */
   get isOutpaced(): boolean {
     return this.phase === 'copying' && this.budgetBytes < 0
   }
 
-  /** Without the segments that the source has deleted since. */
+  /** The bytes copied so far, excluding segments that the source has since deleted. */
   get copiedBytes(): number {
     return this.source.log.sizeBytes - this.copy.missingBytes
   }
 
-  /** Gives the attempt up. It still succeeds if the controller has already assigned the target and nothing else is possible. */
+  /**
+   * Aborts the attempt. The move may still succeed if the controller has already assigned the target and that cannot be
+   * reverted.
+   */
   abort(failure: MoveOutcome): void {
     this.failure ??= failure
     this.copy.close()
@@ -104,7 +118,7 @@ export class ReplicaMove implements SlotMove {
     else if (this.phase === 'finishing') this.commit()
   }
 
-  /** The broker stops. The next start finds out from the metadata which log counts. */
+  /** Called at broker shutdown. After the restart, the metadata decides which of the two logs is used. */
   stop(): void {
     this.phase = 'ended'
     this.request = null
@@ -122,7 +136,8 @@ export class ReplicaMove implements SlotMove {
     const { brokerId, directories, replicaSet } = this.deps
     if (request === null || slot.image.leaderEpoch <= request.leaderEpoch) return
     const assigned = assignedDirectory(slot.image, brokerId)
-    // An election came first, or the attempt was given up after the request.
+    // Request the assignment again if it is not the one we want: either an election bumped the epoch first, or the move
+    // was aborted after the request.
     if (assigned !== this.preferred.directoryId && this.preferred.failure === null && slot.image.leader !== -1)
       return this.commit()
     const isMoved = installed !== null && assigned === this.target.directoryId
@@ -154,12 +169,16 @@ export class ReplicaMove implements SlotMove {
     })
   }
 
-  /** The replica is suspended only if the controller is likely to answer at once. */
+  /**
+   * Whether the replica may be suspended for the switch, which requires that the controller is likely to respond
+   * immediately.
+   */
   private get maySwitch(): boolean {
     const { slot, source, target } = this
     const { membership, brokerId } = this.deps
     const broker = membership.image.brokers.get(brokerId)
-    // A move must not hide that the replica comes from a directory that was restored from a backup.
+    // Do not switch while a directory is marked as restored from a backup. Moving the replica would hide that it is
+    // stale.
     const isActive = broker !== undefined && !broker.fenced && !broker.shuttingDown && broker.outdated.length === 0
     const isServing = slot.replica?.log === source.log && slot.image.leader !== -1
     return isActive && isServing && membership.assignsDirectories && !source.directory.stalled && !target.stalled
@@ -203,7 +222,7 @@ export class ReplicaMove implements SlotMove {
   private failed(error: IoError): void {
     const { slot, source, target } = this
     const isReplaced = slot.found !== source || slot.phase !== 'serving'
-    // The source disk may be mounted below the target.
+    // Do not blame the target for an error on the source disk, which may be mounted inside the target's path.
     const isInSource = isBelow(source.directory.path, target) && isBelow(error.path, source.directory)
     const isOfTarget = isBelow(error.path, target) && !isInSource
     const isTargetBroken = (error.code === 'EIO' || error.code === 'EROFS') && isOfTarget
@@ -226,7 +245,10 @@ function isBelow(path: string, directory: LogDirectory): boolean {
   return path.startsWith(`${directory.path}/`)
 }
 
-/** A copy does not wait for disk space: it frees what it has taken, for the replicas that are there. */
+/**
+ * Whether the copy should be retried. On a full disk it gives up instead, freeing its space for the replicas already
+ * there.
+ */
 function isTransient(error: IoError): boolean {
   return isResourceShortage(error) && error.code !== 'ENOSPC'
 }

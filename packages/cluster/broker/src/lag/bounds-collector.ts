@@ -10,10 +10,13 @@ import {
 
 /** The maximum number of partitions in one request. */
 const MAX_PARTITIONS = 10_000
-/** The maximum number of offsets per partition. The highest are those of groups that may have read everything. */
+/**
+ * The maximum number of committed offsets to query per partition. The highest are preferred, because those groups may
+ * be fully caught up.
+ */
 const MAX_OFFSETS = 100
 
-/** `offsets` is complete when the leaders are asked. */
+/** A partition and its groups' committed offsets. The set keeps growing until the leaders are queried. */
 interface CollectedLog extends PartitionId {
   readonly offsets: ReadonlySet<number>
 }
@@ -23,8 +26,8 @@ export interface BoundsCollectorDeps extends OffsetStreamsDeps {
 }
 
 /**
- * Finds out where logs begin and end. If this broker leads the partition or is in the ISR, its own replica knows the bounds. Otherwise the
- * leader is asked, with one request for all partitions that it leads.
+ * Collects the start and end offsets of logs. It uses the local replica if that is the leader or in the ISR, and
+ * otherwise queries the leaders, with one request each.
  */
 export class BoundsCollector {
   private readonly deps: BoundsCollectorDeps
@@ -37,7 +40,7 @@ export class BoundsCollector {
     this.found = found
   }
 
-  /** Reports the bounds if this broker knows them, and returns its replica then. */
+  /** If the local replica knows the log's bounds, reports them and returns that replica. */
   lookUpLocal({ topicId, partition }: PartitionId): BrokerReplica | null {
     const { nodeId } = this.deps.config
     const replica = this.deps.slots.local(topicId, partition)

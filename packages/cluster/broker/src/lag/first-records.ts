@@ -18,7 +18,7 @@ import type { BrokerReplica } from '../replicas/replica.ts'
 import type { ReplicaSlice } from '../types.ts'
 import { LogReads } from './log-reads.ts'
 
-/** Enough for a few markers. Most searches end at the first batch. */
+/** The size of the first read. It covers a few transaction markers, and most searches end at the first batch. */
 const FIRST_BYTES = 1024
 /** A batch whose decompressed size exceeds this is assumed to have a record at every offset. */
 const MAX_INFLATED_BYTES = 4 * 1024 * 1024
@@ -26,31 +26,36 @@ const MAX_INFLATED_BYTES = 4 * 1024 * 1024
 /** The search for the first record at or after a committed offset. */
 interface Search {
   readonly replica: BrokerReplica
-  /** The generation of the log, which may have other records after a truncation. */
+  /** The log's generation when the search began. A truncation changes it and invalidates the search. */
   readonly generation: number
-  /** There is no record before this offset. */
+  /** The search position. No readable record was found before this offset. */
   next: number
-  /** When a record was seen at `next`; null if none was. */
+  /** The time at which a record was found at `next`, or null if none has been found. */
   foundUs: number | null
   /** The scan in which the search began, or last requested a disk read. */
   scan: number
 }
 
 /**
- * Finds the first record that a group has not read. Markers of transactions, aborted records and what compaction has removed have offsets, but no consumer of
- * committed records gets them, so most applications never commit an offset past them. The tail cache is read synchronously. The disk or the bucket is read only for an offset that stays
- * for more than one scan, and the result is cached for as long as it is requested, even after retention has deleted that part of the log.
+ * Finds the first record that a group has not read. Transaction markers, aborted records and compaction gaps take up
+ * offsets but are never delivered, so most applications do not commit past them.
+ *
+ * The tail cache is read synchronously. The disk or bucket is read only if an offset is unchanged for more than one
+ * scan. The result stays cached while it is in use, even after retention deletes that part of the log.
  */
 export class FirstRecords {
   private readonly world: World
   private readonly reads: LogReads
   private readonly keptUs: number
-  /** The searches that were requested since `rotatedUs`, and in the period before. */
+  /** A two-generation cache of searches: those used since `rotatedUs`, and those from the previous period. */
   private recent = new Map<string, Search>()
   private older = new Map<string, Search>()
   private rotatedUs = Number.NEGATIVE_INFINITY
   private scan = 0
-  /** Separate from the limit of disk reads, which an outage of the bucket must not use up. */
+  /**
+   * The remaining remote reads for this scan. They have their own budget, so that a bucket outage cannot starve disk
+   * reads.
+   */
   private remoteReadsLeft = 0
 
   /** An unused search stays cached for at least `keptMs`. */
@@ -77,7 +82,10 @@ export class FirstRecords {
     this.remoteReadsLeft = 0
   }
 
-  /** The offset of the first record at or after `offset`, or a lower one as long as it is not known. Records of an open transaction count. */
+  /**
+   * Returns the offset of the first readable record at or after `offset`, or a lower bound while the search is
+   * incomplete. Records of open transactions count as readable.
+   */
   from(replica: BrokerReplica, offset: number): number {
     if (offset >= replica.machine.highWatermark) return offset
     const key = `${replica.topicId}/${replica.partition}/${offset}`
@@ -86,10 +94,10 @@ export class FirstRecords {
     const isKnown = kept?.replica === replica && kept.generation === generation
     const search = isKnown ? kept : { replica, generation, next: offset, foundUs: null, scan: this.scan }
     const isOld = search.foundUs !== null && this.world.clock.monotonicUs() - search.foundUs >= LIMITS.lagSearchAgainUs
-    // Compaction may have removed a local record.
+    // Search again after a while, because compaction may have removed the record.
     if (isOld && isLocal(search)) search.foundUs = null
     this.continueSearch(search)
-    // That is the usual case of a group that is reading, and it costs nothing to find it again.
+    // Do not cache a hit at the offset itself. That is the usual case for an active group, and is cheap to find again.
     const isPlain = !isKnown && search.foundUs !== null && search.next === offset
     if (isKnown || (!isPlain && this.recent.size < LIMITS.lagSearches)) this.recent.set(key, search)
     return search.next
@@ -110,7 +118,8 @@ export class FirstRecords {
     const { replica, next: offset } = search
     const wasLocal = isLocal(search)
     const arrived = (slice: ReplicaSlice): void => {
-      // The replica forgets the aborted transactions below its local log.
+      // Discard a stale result. If the offset has left the local log meanwhile, the replica no longer knows its aborted
+      // transactions.
       if (search.next !== offset || isLocal(search) !== wasLocal || !isOpen(search)) return
       this.advance(search, slice)
       if (search.next > offset) this.read(search, LIMITS.lagSearchBytes)
@@ -139,7 +148,7 @@ function isLocal({ replica, next }: Search): boolean {
   return next >= replica.log.logStart
 }
 
-/** Whether there is more to look at. Nothing is decided from the last stable offset on. */
+/** Whether the search should continue. It stops at the last stable offset, beyond which transactions are undecided. */
 function isOpen({ replica, generation, next, foundUs }: Search): boolean {
   const { log, machine, producers, tierHead } = replica
   if (foundUs !== null || generation !== log.generation) return false
@@ -147,7 +156,7 @@ function isOpen({ replica, generation, next, foundUs }: Search): boolean {
   return next < Math.min(machine.highWatermark, producers.firstUnstableOffset(machine.highWatermark))
 }
 
-/** Null if compaction has removed all records of the batch from this offset on. */
+/** Returns the offset of the batch's first record at or after `from`, or null if compaction removed all of them. */
 export function findFirstRecord(batch: Uint8Array, from: number): number | null {
   const count = recordCount(batch, 0)
   if (count === 0) return null

@@ -13,7 +13,7 @@ export interface Retention {
 export interface LogInfo {
   readonly history: LogHistory | null
   readonly retention: Retention
-  /** The first offset from this one on that has a record for consumers, as far as that is known. */
+  /** Returns the first offset at or after `offset` that may have a readable record. */
   readonly firstRecord: (offset: number) => number
 }
 
@@ -27,7 +27,10 @@ export function computePosition(
   return next < logStart ? { next: firstRecord(logStart), hasLost: true } : { next, hasLost: false }
 }
 
-/** How many offsets from the position on are no lag: those before the next record, or those that a share group has finished. The two may overlap. */
+/**
+ * Returns how many offsets to exclude from the lag: the gap before the next readable record, or the records that a
+ * share group has finished. It takes the maximum, because the two can overlap.
+ */
 export function skippedOffsets({ offset, share }: Position, next: number): number {
   return Math.max(next - offset, share?.finished ?? 0)
 }
@@ -39,7 +42,10 @@ interface Sources {
   logInfo(topic: string, partition: number): LogInfo | null
 }
 
-/** The current lag of a group: its committed offsets, compared with the ends of the logs. Those of other brokers are from the last scan. */
+/**
+ * Computes a group's lag from its committed offsets and the log end offsets. For partitions on other brokers, the end
+ * offsets come from the last scan.
+ */
 export function buildReport(group: GroupView, { positions, watched, nowMs, logInfo }: Sources): GroupLag {
   const owners = partitionOwners(group)
   const partitions: PartitionLag[] = []
@@ -89,7 +95,7 @@ function partitionLag({ commit, logInfo, status, member, nowMs }: CommitInfo): P
   const { next, hasLost } = computePosition(offset, logStart, logInfo.firstRecord)
   const lag = Math.max(0, logEnd - offset - skippedOffsets(commit, next))
   const seconds = lag === 0 ? 0 : logInfo.history.lagSeconds(next)
-  // The record has become older since the scan.
+  // Add the time that has passed since the scan.
   const lagSeconds = seconds === null || lag === 0 ? seconds : seconds + Math.max(0, nowMs - last.nowMs) / 1000
   const secondsToRetention = hasLost
     ? 0
@@ -97,7 +103,10 @@ function partitionLag({ commit, logInfo, status, member, nowMs }: CommitInfo): P
   return { ...known, logStart, logEnd, lag, lagSeconds, secondsToRetention }
 }
 
-/** When retention will delete the first unread record: by its age, or by the rate at which the size limit has deleted records so far. */
+/**
+ * Estimates when retention will delete the first unread record, from its age or from the observed rate of size-based
+ * deletion.
+ */
 function secondsUntilDeletion(
   history: LogHistory,
   { ms, bytes }: Retention,

@@ -27,7 +27,7 @@ import { BoundsCollector } from './bounds-collector.ts'
 import { WatchedGroup } from './watched-group.ts'
 import { type WatchedLog, WatchedLogs } from './watched-logs.ts'
 
-/** A larger difference means that the wall clock was set. */
+/** If the wall clock drifts from the monotonic clock by more than this, we assume that it was changed. */
 const MAX_CLOCK_ERROR_MS = 60_000
 /** How many record timestamps one scan reads from the logs. */
 const MAX_TIMES = 100
@@ -38,9 +38,9 @@ export interface LagServiceDeps extends OffsetStreamsDeps, SharePositionsDeps {
 }
 
 /**
- * Measures at intervals how far the groups of this broker are behind. A scan collects the partitions that they have committed offsets for,
- * finds out where those logs begin and end, and compares every committed offset with its log. It works in slices, so that clients are served
- * in between.
+ * Periodically measures the lag of the groups that this broker coordinates. Each scan finds the partitions with
+ * committed offsets, looks up their log bounds and compares the two. It yields regularly, so that clients are served in
+ * between.
  */
 export class LagService implements GroupLags {
   scannedMs: number | null = null
@@ -126,13 +126,16 @@ export class LagService implements GroupLags {
     })
   }
 
-  /** Measures a log now if this broker has a replica. Returns how to find its records: there, or in the last response of its leader. */
+  /**
+   * Refreshes a log's bounds if this broker has a replica. Returns a function that finds the next readable record,
+   * using that replica or the leader's last response.
+   */
   private measureLog(log: WatchedLog | null): LogInfo['firstRecord'] {
     const replica = log === null ? null : this.collector.lookUpLocal(log)
     return (offset) => (replica === null ? (log?.skips.get(offset) ?? offset) : this.firstRecords.from(replica, offset))
   }
 
-  /** Null if the partition doesn't exist. */
+  /** Returns the topic, or null if it or the partition does not exist. */
   private findTopic(name: string, partition: number): TopicImage | null {
     const topic = this.deps.membership.image.topicByName(name)
     return topic === null || partition >= topic.partitions.length ? null : topic
@@ -166,7 +169,10 @@ export class LagService implements GroupLags {
     return this.time.nowMs()
   }
 
-  /** Ages derive from the producers' timestamps. After the wall clock was set, earlier measurements are invalid. */
+  /**
+   * Discards earlier measurements if the wall clock was changed, because record ages are computed from producer
+   * timestamps.
+   */
   private followClock(): void {
     const { clock } = this.deps.world
     if (Math.abs(clock.wallMs() - this.nowMs) <= MAX_CLOCK_ERROR_MS) return
@@ -213,7 +219,7 @@ export class LagService implements GroupLags {
     const id = found?.id ?? null
     if (log === null || last === null) return watched.addCommit(commit, { id, logEnd: null, nowMs: this.nowMs })
     const { next } = computePosition(offset, last.logStart, firstRecord)
-    // For the group's status, offsets without a readable record are subtracted from the log end.
+    // Subtract the offsets that have no readable record, so that they do not affect the group's status.
     watched.addCommit(commit, { id, logEnd: last.logEnd - skippedOffsets(commit, next), nowMs: this.nowMs })
     if (commit.share !== undefined) commit.share.logEnd = last.logEnd
     if (next < last.logEnd && log.history.needsTimestamp(next, 2 * this.intervalMs)) this.readTimestamp(log, next)

@@ -6,12 +6,12 @@ export interface LogBounds {
   readonly highWatermark: number
 }
 
-/** The bounds that a leader knows; null if the replica doesn't lead, or doesn't know yet what is committed. */
+/** Returns a leader's log bounds. Null if the replica is not the leader or does not know its high watermark yet. */
 export function leaderBounds(replica: BrokerReplica | null): LogBounds | null {
   return replica?.machine.role === 'leader' && replica.machine.canServeLatest ? replicaBounds(replica) : null
 }
 
-/** The bounds that a follower in the ISR knows, which are at most slightly behind; null if the replica isn't one. */
+/** Returns an in-sync follower's log bounds, which may lag slightly. Null if the replica is not an in-sync follower. */
 export function followerBounds(replica: BrokerReplica | null, brokerId: number): LogBounds | null {
   if (replica?.machine.role !== 'follower') return null
   return replica.image.leader !== -1 && replica.image.isr.includes(brokerId) ? replicaBounds(replica) : null

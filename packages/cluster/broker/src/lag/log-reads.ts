@@ -10,7 +10,9 @@ import {
 import type { LogSlice } from '@millrace/storage'
 import type { BrokerReplica } from '../replicas/replica.ts'
 
-/** The limit per scan, so that it doesn't keep the disks busy. The next scan reads more. */
+/**
+ * The most bytes that one lag scan reads, so that it does not keep the disks busy. The next scan continues the work.
+ */
 const MAX_BYTES = 8 * 1024 * 1024
 
 interface ReadRequest {
@@ -20,7 +22,7 @@ interface ReadRequest {
   readonly arrived: (slice: LogSlice) => void
 }
 
-/** Reads from the logs of this broker for a scan, one read after another. */
+/** Performs a lag scan's reads from the local logs, one at a time. */
 export class LogReads {
   private readonly log: Logger
   private queue: ReadRequest[] = []
@@ -32,7 +34,7 @@ export class LogReads {
     this.log = log
   }
 
-  /** Begins a new scan with this limit of reads. */
+  /** Starts a new scan that may perform up to `reads` reads. */
   begin(reads: number): void {
     this.queue = []
     this.readsLeft = reads
@@ -75,8 +77,8 @@ export class LogReads {
 }
 
 /**
- * Estimates the timestamp of a record from the first batch of a read, without decompressing it: records are assumed to be spread evenly between the first and the
- * last one. Negative if it is unknown.
+ * Estimates a record's timestamp without decompressing its batch, by interpolating between the batch's first and last
+ * timestamps. Returns a negative value if it is unknown.
  */
 export function interpolateTimestamp({ parts: [batch] }: LogSlice, offset: number): number {
   if (batch === undefined || batch.length < BATCH_HEADER_BYTES) return -1

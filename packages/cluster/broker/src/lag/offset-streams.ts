@@ -26,18 +26,18 @@ export interface RequestedPartition extends PartitionId {
   readonly offsets: readonly number[]
 }
 
-/** From one offset up to the other the log has no record for consumers. */
+/** A range of offsets that contains no readable records. */
 export interface Skip {
   readonly from: number
   readonly to: number
 }
 
-/** Only a remote broker reports `skips`, and one of an earlier version does not. */
+/** Receives a partition's log bounds. Only remote brokers report `skips`, and older releases omit them. */
 export type BoundsFound = (id: PartitionId, bounds: LogBounds & { readonly skips?: readonly Skip[] }) => void
 
 /**
- * Asks another broker for the bounds of partitions that it leads, over a stream for this one request. Calls `found` for each response, then
- * `done` once, also after a failure. The returned function cancels the request: then neither is called any more.
+ * Requests log bounds from a partition leader over a one-off stream. Calls `found` for each result and then `done`
+ * once, even after a failure. The returned function cancels the request and both callbacks.
  */
 export function queryLeader(
   { world, membership }: OffsetStreamsDeps,
@@ -92,7 +92,7 @@ interface OffsetServerDeps extends OffsetStreamsDeps {
   readonly firstRecords: FirstRecords
 }
 
-/** The server side: responds for those of the partitions that this broker leads. */
+/** Serves log bounds requests for the partitions that this broker leads. */
 export function acceptOffsetRequests(deps: OffsetServerDeps, hello: Hello, stream: PeerStream): Accepted | Refusal {
   const own = deps.membership.replicationHello()
   if (own === null) return { refused: 'this broker is not registered yet' }
@@ -122,7 +122,7 @@ function buildResponse(
     const replica = slots.local(topicId, partition)
     const bounds = leaderBounds(replica)
     if (replica === null || bounds === null) return []
-    // A group whose offset was deleted resumes at the log start offset.
+    // Also check the log start offset, where a group resumes if its committed offset is below it.
     const starts = offsets.some((offset) => offset < bounds.logStart) ? [...offsets, bounds.logStart] : offsets
     const skips = starts.map((from) => ({ from, to: firstRecords.from(replica, from) }))
     return [{ topicId, partition, ...bounds, skips: skips.filter(({ from, to }) => to > from) }]

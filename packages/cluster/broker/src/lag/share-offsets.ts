@@ -31,7 +31,10 @@ export class CurrentShareOffsets implements ShareOffsets {
     )
   }
 
-  /** Followers are not asked, not even this broker: their high watermark may be behind what the group has finished. */
+  /**
+   * Always queries the leaders, even if this broker is a follower. A follower's high watermark may be behind the
+   * group's progress.
+   */
   private queryLeaders(ids: readonly PartitionId[], done: (bounds: ReadonlyMap<string, LogBounds>) => void): void {
     const { membership, slots, config } = this.deps
     const bounds = new Map<string, LogBounds>()
@@ -58,7 +61,7 @@ function toShareOffset(summary: Summary | ErrorCode, bounds: LogBounds | undefin
   if (typeof summary === 'number') return { error: ErrorCode.COORDINATOR_NOT_AVAILABLE, ...UNKNOWN }
   const { startOffset, deliveryCompleteCount, leaderEpoch } = summary
   if (startOffset < 0 || bounds === undefined) return { error: ErrorCode.NONE, startOffset, leaderEpoch, lag: -1 }
-  // The start offset follows the start of the log only while the group has members.
+  // Account for the log start, because a share group's start offset follows it only while the group has members.
   const lag = Math.max(0, bounds.highWatermark - Math.max(startOffset + deliveryCompleteCount, bounds.logStart))
   return { error: ErrorCode.NONE, startOffset, leaderEpoch, lag }
 }

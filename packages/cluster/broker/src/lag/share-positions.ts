@@ -9,15 +9,18 @@ export interface SharePositionsDeps {
   /** The groups that this broker coordinates. */
   readonly groups: {
     views(): Iterable<GroupView>
-    /** A partition that its group has recorded as ready has no state. */
+    /** Called when a share partition has no stored state, although its group considers it initialized. */
     shareStateMissing(key: SharePartitionKey): void
   }
 }
 
-/** By topic ID and partition. */
+/** A group's positions, keyed by topic ID and partition. */
 type Positions = Map<`${Uuid}:${number}`, Position>
 
-/** The start offsets of the share groups of this broker, as of the last scan. They take the place of committed offsets. */
+/**
+ * The start offsets of this broker's share groups, as of the last scan. Lag is computed from them instead of from
+ * committed offsets.
+ */
 export class SharePositions {
   private readonly deps: SharePositionsDeps
   private groups = new Map<string, Positions>()
@@ -34,7 +37,10 @@ export class SharePositions {
     return partitionKeys(group).flatMap(({ topicId, partition }) => known?.get(`${topicId}:${partition}`) ?? [])
   }
 
-  /** Asks the share coordinators. Calls `done` at once if there are no share groups. Partitions without a response are unknown until the next time. */
+  /**
+   * Fetches the start offsets from the share coordinators. Calls `done` immediately if there are no share groups. A
+   * partition that gets no response is unknown until the next refresh.
+   */
   refresh(nowMs: number, done: () => void): void {
     const keys: NamedKey[] = []
     for (const group of this.deps.groups.views())
@@ -56,7 +62,7 @@ export class SharePositions {
     this.isEnded = true
   }
 
-  /** The time at which progress is first seen counts as the time of a commit. */
+  /** Records a share partition's position. Its commit time is the time at which we first saw the progress. */
   private add(
     { groupId, topicId, topic, partition }: NamedKey,
     { startOffset: offset, deliveryCompleteCount: finished }: Summary,

@@ -1,19 +1,19 @@
 import { ErrorCode } from '@millrace/base'
 import type { SharePartitionKey, ShareStates } from '../share/types.ts'
 
-/** How many summaries one caller has in flight. Acknowledgements share the connections to the coordinators. */
+/** Limits each caller's in-flight summary reads, because acknowledgements use the same coordinator connections. */
 const MAX_IN_FLIGHT = 500
 
 export interface Summary {
   readonly startOffset: number
-  /** How many records from the start offset on are finished. */
+  /** The number of finished records at or above the start offset. */
   readonly deliveryCompleteCount: number
   readonly leaderEpoch: number
 }
 
 /**
- * Reads the summaries of share partitions, in the order of `keys`. Calls `done` at once if there are none. When a whole portion fails because the
- * coordinators are unavailable, the rest fails too, so that their timeouts do not add up.
+ * Reads share partition summaries in the order of `keys`, calling `done` immediately if there are none. If a whole
+ * chunk fails because the coordinators are unavailable, the rest fail immediately, so that timeouts do not add up.
  */
 export function summarize(
   states: Pick<ShareStates, 'summary'>,

@@ -9,19 +9,19 @@ import type {
 } from '@millrace/groups'
 import type { SharePartitionKey } from '../share/types.ts'
 
-/** How far a group has come in a partition: its committed offset, or the start offset of a share group. */
+/** A group's progress in a partition: its committed offset, or the start offset for a share group. */
 export interface Position extends Pick<CommittedOffset, 'topic' | 'partition' | 'offset' | 'commitMs'> {
   readonly share?: {
-    /** How many records from the start offset on are finished. */
+    /** The number of finished records at or above the start offset. */
     readonly finished: number
-    /** The end of the log in the scan that read the start offset. A later one would make the lag look larger than it is. */
+    /** The log end offset from the same scan as the start offset. A newer value would overstate the lag. */
     logEnd: number | null
   }
 }
 
 /** The progress of a share group in a partition. Unknown numbers are -1. */
 export interface ShareOffset {
-  /** NONE also if the partition has no state. */
+  /** The error code. A partition without state is not an error. */
   readonly error: ErrorCode
   readonly startOffset: number
   readonly leaderEpoch: number
@@ -29,13 +29,16 @@ export interface ShareOffset {
   readonly lag: number
 }
 
-/** The current offsets of share groups, on whichever brokers they are. */
+/** Looks up the current offsets of share groups anywhere in the cluster. */
 export interface ShareOffsets {
-  /** Calls `done` once, possibly at once, with the offsets in the order of `keys`. */
+  /** Calls `done` once, possibly synchronously, with the offsets in the order of `keys`. */
   describe(keys: readonly SharePartitionKey[], done: (offsets: readonly ShareOffset[]) => void): void
 }
 
-/** The lag of a group on one partition. If this broker has no replica, the end of the log is that of the last scan. Unknown values are null. */
+/**
+ * A group's lag on one partition. Without a local replica, the log end offset comes from the last scan. Unknown values
+ * are null.
+ */
 export interface PartitionLag {
   readonly topic: string
   readonly partition: number
@@ -44,26 +47,31 @@ export interface PartitionLag {
   readonly commitMs: number
   readonly logStart: number | null
   readonly logEnd: number | null
-  /** The number of offsets from the first unread record on, less those that a share group has finished; 0 if there is none. */
+  /**
+   * The number of offsets from the first unread record to the log end, minus any that a share group has finished. 0 if
+   * nothing is unread.
+   */
   readonly lag: number | null
   /** The age of the first unread record; 0 if there is none. */
   readonly lagSeconds: number | null
-  /** The time until retention deletes the first unread record: 0 if it has, Infinity if it won't. */
+  /**
+   * The time until retention deletes the first unread record: 0 if it is already deleted, Infinity if it never will be.
+   */
   readonly secondsToRetention: number | null
   readonly status: LagStatus
-  /** The member that the partition is assigned to; in a share group, one of them. */
+  /** The member that owns the partition. In a share group, this is any one of the assigned members. */
   readonly member: GroupMemberView | null
 }
 
-/** The rebalances of a group since this broker coordinates it. */
+/** Statistics on a group's rebalances since this broker became its coordinator. */
 export interface RebalanceStats {
   readonly count: number
   readonly totalMs: number
-  /** The number of rebalances by the reason of their first cause. */
+  /** The number of rebalances, grouped by the reason that first triggered each. */
   readonly reasons: ReadonlyMap<RebalanceReason, number>
 }
 
-/** A group and its lag. Sums and maxima cover the partitions whose lag is known; they are null if there is none. */
+/** A group and its lag. Sums and maxima cover only the partitions with known lag, and are null if there are none. */
 export interface GroupLag {
   readonly groupId: string
   readonly type: GroupView['type']
@@ -77,7 +85,7 @@ export interface GroupLag {
   readonly maxLagSeconds: number | null
   readonly secondsToRetention: number | null
   readonly partitions: readonly PartitionLag[]
-  /** Since when this broker has observed the group: a new coordinator starts without its commits and rebalances. */
+  /** When this broker began observing the group. A new coordinator has no history of earlier commits and rebalances. */
   readonly sinceMs: number
   readonly rebalances: RebalanceStats
 }
@@ -86,7 +94,7 @@ export interface GroupLag {
 export interface GroupLags {
   /** When the last scan ended, in milliseconds since 1970; null before the first one. */
   readonly scannedMs: number | null
-  /** Computes one group after another, so that the caller can pause in between. */
+  /** Computes each group's lag lazily, so that the caller can yield between groups. */
   all(): Iterable<GroupLag>
   of(group: GroupView): GroupLag
 }

@@ -3,7 +3,7 @@ import { LagWindow } from '@millrace/groups'
 import { RebalanceCounter } from './rebalance-counter.ts'
 import type { Position } from './types.ts'
 
-/** The partitions of one topic. They are reset if the topic is recreated. */
+/** A group's lag state for one topic. It is reset if the topic is recreated. */
 interface WatchedTopic {
   readonly id: Uuid | null
   readonly windows: Map<number, LagWindow>
@@ -28,7 +28,7 @@ export class WatchedGroup {
     return this.topics.get(topic)?.windows.get(partition) ?? this.seen.get(topic)?.windows.get(partition) ?? null
   }
 
-  /** `logEnd` is null if the end of the log is unknown. Then the commit is not added. `id` is null if the topic does not exist. */
+  /** Records a commit, unless the log end is unknown (`logEnd` is null). `id` is null if the topic does not exist. */
   addCommit(
     { topic, partition, offset, commitMs }: Position,
     { id, logEnd, nowMs }: { readonly id: Uuid | null; readonly logEnd: number | null; readonly nowMs: number },

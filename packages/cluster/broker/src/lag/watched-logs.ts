@@ -8,15 +8,15 @@ export interface WatchedLog extends PartitionId {
   readonly history: LogHistory
   /** The last scan that needed the log. */
   scan: number
-  /** What groups had committed at that scan. */
+  /** The offsets that groups had committed as of the last scan. */
   readonly offsets: Set<number>
-  /** For offsets without a record the next one that may have one, as the leader reported. */
+  /** Maps an offset that has no readable record to the next offset that may have one, as reported by the leader. */
   skips: ReadonlyMap<number, number>
 }
 
 const NO_SKIPS: ReadonlyMap<number, number> = new Map()
 
-/** The logs that groups read. A topic that was recreated is a different one. */
+/** The logs that this broker's groups consume. A recreated topic counts as a different topic. */
 export class WatchedLogs {
   private readonly topics = new Map<string, { readonly id: string; readonly partitions: Map<number, WatchedLog> }>()
 
@@ -25,7 +25,10 @@ export class WatchedLogs {
     return topic?.id === id ? (topic.partitions.get(partition) ?? null) : null
   }
 
-  /** Marks a log as needed by a scan, for a group at this offset. Returns it, unless it was marked before. */
+  /**
+   * Records that this scan needs a log at a group's offset. Returns the log the first time it is marked in the scan,
+   * and null afterwards.
+   */
   mark({ id, name }: TopicImage, { partition, offset }: Position, scan: number): WatchedLog | null {
     let topic = this.topics.get(name)
     if (topic?.id !== id) this.topics.set(name, (topic = { id, partitions: new Map() }))

@@ -13,17 +13,17 @@ import type {
 import { Hello } from '@millrace/rpc'
 import { NodeStream } from './node-stream.ts'
 
-/** A connection that another node opens, or this one to itself. */
+/** An incoming connection from another node or from this node itself. */
 export interface NodeConnection {
   readonly hello: Hello
   readonly frames: PeerStream
-  /** Where the other side is, `host:port`. */
+  /** The peer's address, as `host:port`. */
   readonly remote: string
-  /** The principal of its requests, where that matters. */
+  /** The principal of the connection's requests, if it acts on behalf of a user. */
   readonly user?: string | null
 }
 
-/** Accepts the connections of other nodes for one purpose, as a listener accepts those of clients. */
+/** Accepts inter-node connections of one kind, through the same interface as a client listener. */
 export class NodeStreamListener implements Pick<ByteStreams, 'listen'> {
   private readonly timers: Timers
   private acceptBytes: ((stream: ByteStream) => ByteHandler) | null = null
@@ -43,7 +43,7 @@ export class NodeStreamListener implements Pick<ByteStreams, 'listen'> {
     this.timers.endOfTurn(() => done(null, { address: at, close }))
   }
 
-  /** `own` is the hello of this node. */
+  /** Accepts a connection. `own` is this node's hello message. */
   accept({ hello, frames, remote, user }: NodeConnection, own: Hello): Accepted | Refusal {
     if (this.acceptBytes === null) return { refused: 'this node does not serve clients now' }
     if (hello.clusterId !== own.clusterId) return { refused: `another cluster: ${hello.clusterId}` }

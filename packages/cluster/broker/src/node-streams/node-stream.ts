@@ -17,7 +17,7 @@ const WINDOW_UPDATE_FRACTION = 1 / 4
 
 interface Unsent {
   bytes: Uint8Array
-  /** Called when the bytes have been sent. Only the last part of a write has it. */
+  /** Called when the bytes have been sent. It is set only on the last part of a write. */
   readonly written: (() => void) | undefined
 }
 
@@ -25,7 +25,10 @@ interface NodeStreamDeps extends Pick<ByteStream, 'remote' | 'certificateSubject
   readonly timers: Timers
 }
 
-/** Either end of a connection for Kafka's protocol, or HTTP, between two nodes. Unlike the streams of frames below it, it can be paused. */
+/**
+ * One end of a Kafka or HTTP connection tunnelled between two nodes. Unlike the underlying frame stream, it can be
+ * paused.
+ */
 export class NodeStream implements ByteStream {
   readonly remote: string
   readonly certificateSubject: string | undefined
@@ -43,7 +46,7 @@ export class NodeStream implements ByteStream {
   private taken = 0
   private isPaused = false
   private isFull = false
-  /** The other side has closed. The stream ends when all that has arrived is delivered. */
+  /** Whether the peer has closed. The stream ends once all received data has been delivered. */
   private isPeerClosed = false
   private isClosed = false
 
@@ -153,7 +156,7 @@ export class NodeStream implements ByteStream {
     if (this.arrived.length === 0) return this.end(PEER_CLOSED)
     this.isPeerClosed = true
     this.frames = null
-    // The handler may have paused the stream until its writes are sent.
+    // Drop unsent data and signal a drain, because the handler may have paused reading until its writes complete.
     this.dropUnsent()
     if (!this.isFull) return
     this.isFull = false
@@ -187,7 +190,7 @@ function tryDecode(frame: Uint8Array): KafkaBytes | null {
 }
 
 function describeClose(why: string, detail: string): string {
-  // The response of nodes that do not know this kind of connection.
+  // Older nodes respond with this error when they do not know the connection's purpose.
   if (why === 'refused' && detail.includes('unknown value of Purpose'))
     return 'this node runs an older release, which does not support this kind of connection; upgrade it'
   return why === 'refused' ? `the node refused the connection: ${detail}` : detail

@@ -22,13 +22,13 @@ import { NodeStreamListener } from './node-stream-listener.ts'
 export type NodeConnector = Pick<ByteStreams, 'connect'>
 
 /**
- * Carries Kafka's protocol over the connections between nodes, for clients inside of nodes, such as the schema registry. They need neither the address of
- * a listener nor credentials, because these connections are secured separately.
+ * Tunnels the Kafka protocol over inter-node connections, for clients that run inside a node, such as the schema
+ * registry. Those clients need no listener address or credentials, because inter-node connections are already secured.
  */
 export class NodeStreams implements ByteStreams {
   /** Accepts the connections that nodes open on behalf of users. The certificate of such a connection carries the user's name. */
   readonly userListener: NodeStreamListener
-  /** Connects to the HTTP endpoints of nodes, which need no `http.listener` for it. */
+  /** Connects to the HTTP endpoints of nodes, even if they have no `http.listener`. */
   readonly http: NodeConnector
   /** Connects the consoles of nodes to each other. */
   readonly console: NodeConnector
@@ -47,7 +47,7 @@ export class NodeStreams implements ByteStreams {
     this.consoleListener = new NodeStreamListener(world.timers)
   }
 
-  /** There is one listener, at the address for other nodes. */
+  /** Registers the only listener, which is reached at the node's inter-node address. */
   listen(at: Address, accept: (stream: ByteStream) => ByteHandler, done: Done<Listener>): void {
     this.nodeListener.listen(at, accept, done)
   }
@@ -56,17 +56,17 @@ export class NodeStreams implements ByteStreams {
     return this.open({ to, purpose: 'kafka' }, handler)
   }
 
-  /** For clients that act with this user's permissions. */
+  /** Returns a connector for clients that act with this user's permissions. */
   asUser(user: HelloUser): NodeConnector {
     return { connect: (to, handler) => this.open({ to, purpose: 'kafkaUser', user }, handler) }
   }
 
-  /** Where other nodes reach this one: a broker, or a node that is only a controller. Null if this node knows none with the id. */
+  /** Returns the inter-node address of a broker or controller, or null if the node is unknown. */
   addressOf(nodeId: number): Address | null {
     return findPeerAddress(this.membership.image, nodeId) ?? this.membership.controllerAddress(nodeId)
   }
 
-  /** Another node opens a connection, or this one to itself. */
+  /** Accepts a connection from another node or from this node itself. */
   accept(hello: Hello, frames: PeerStream): Accepted | Refusal {
     const own = this.membership.replicationHello()
     if (own === null) return { refused: 'this broker does not serve clients now' }

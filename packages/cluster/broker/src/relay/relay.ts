@@ -9,10 +9,10 @@ export interface RelayDeps {
 }
 
 /**
- * Relays a stream to the broker `hello.relayTo`, which its opener cannot reach. The first frame in each direction is the hello of that end, so the
- * other broker sees an ordinary stream and may run any release. Both streams end together.
+ * Relays a stream to broker `hello.relayTo` for a peer that cannot reach it directly. Each end's hello is passed
+ * through as the first frame, so the target sees an ordinary stream and can run any release. Both streams end together.
  *
- * There is no backpressure here: the protocols that use a relay have their own flow control, or wait for responses.
+ * There is no backpressure here: the relayed protocols have their own flow control, or wait for responses.
  */
 // oxlint-disable-next-line max-params -- the parts, and the parameters of `AcceptPeer`.
 export function acceptRelay(deps: RelayDeps, hello: Hello, lane: Lane, inbound: PeerStream): Accepted | Refusal {

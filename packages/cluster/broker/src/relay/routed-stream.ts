@@ -11,7 +11,7 @@ import { Hello, RpcDecodeError } from '@millrace/rpc'
 import { findPeerAddress } from '../controller-link/listener-names.ts'
 import type { RelayDeps } from './relay.ts'
 
-/** How many other brokers are asked at once. The next stream asks others. */
+/** How many brokers are tried as relays at once. The next stream tries different brokers. */
 const MAX_RELAYS = 3
 
 export interface Destination {
@@ -23,10 +23,12 @@ export interface Destination {
 type CloseCause = Parameters<PeerHandler['closed']>
 
 /**
- * A stream to another broker that survives a network partition between the two. The controller does not see such a partition, so both keep their roles.
+ * A stream to another broker that works despite a network partition between the two. The controller cannot see such a
+ * partition, so both brokers keep their roles.
  *
- * If the direct stream does not open soon, other brokers are asked to relay one (`relay.ts`). The first route that reaches the broker carries all frames
- * until the stream ends, so they keep their order. If none does, the stream ends as the direct one did.
+ * If the direct stream does not open quickly, other brokers are asked to relay it (`relay.ts`). The first route to
+ * connect carries all frames, which keeps them in order. If no route connects, the stream fails with the direct route's
+ * error.
  */
 export class RoutedStream implements PeerStream {
   private readonly deps: RelayDeps
@@ -36,7 +38,7 @@ export class RoutedStream implements PeerStream {
   private readonly routes = new Set<PeerStream>()
   private chosen: PeerStream | null = null
   private unsent: Uint8Array[] = []
-  /** Null when no more routes are tried. */
+  /** The timer for trying relays, or null once no more routes will be tried. */
   private relayTimer: Timer | null
   private closeCause: CloseCause | null = null
   private isClosed = false
@@ -85,7 +87,9 @@ export class RoutedStream implements PeerStream {
     this.routes.add(route)
   }
 
-  /** A fenced broker has no roles, so nothing is relayed to it or by it. */
+  /**
+   * Tries to connect through other brokers. Fenced brokers have no roles, so they are neither relays nor relay targets.
+   */
   private tryRelays(): void {
     this.stopTimer()
     const { world, membership } = this.deps
@@ -112,7 +116,8 @@ export class RoutedStream implements PeerStream {
       },
       frame: (bytes) => {
         if (this.chosen === route) return this.handler.frame(bytes)
-        // Only the stream for transactions is long-lived. The others would flood the log.
+        // Warn only for the long-lived `requests` stream, which transactions use. Short-lived streams would flood the
+        // log.
         if (this.choose(route, bytes))
           log[hello.purpose === 'requests' ? 'warn' : 'debug'](
             ids,
@@ -125,7 +130,10 @@ export class RoutedStream implements PeerStream {
     this.routes.add(route)
   }
 
-  /** The broker has responded on this route. Returns false if that comes too late. */
+  /**
+   * Selects the route on which the target broker has responded. Returns false if another route won or the stream is
+   * closed.
+   */
   private choose(route: PeerStream, hello: Uint8Array): boolean {
     if (this.chosen !== null || this.isClosed) return false
     this.chosen = route
@@ -155,7 +163,10 @@ export class RoutedStream implements PeerStream {
   }
 }
 
-/** Earlier releases ignore `relayTo`, and handle the stream themselves. */
+/**
+ * Whether the peer's hello confirms that it is relaying. Older releases ignore `relayTo` and handle the stream
+ * themselves.
+ */
 function isRelay(hello: Uint8Array): boolean {
   try {
     return Hello.decode(hello).relayTo !== null

@@ -6,11 +6,17 @@ export interface AffectedReplicasDeps {
   readonly nodeId: number
   readonly image: ClusterImage
   readonly slots: ReplicaSlots
-  /** The brokers whose state is different for replicas. Most changes of a broker, such as a new stamp, are not. */
+  /**
+   * The brokers that changed in a way that affects replicas. Most broker changes, such as a new directory generation,
+   * do not.
+   */
   readonly brokers: ReadonlySet<number>
 }
 
-/** The partitions that this broker has or had, and that changed themselves, or whose settings or brokers did. Each comes once. */
+/**
+ * Yields, once each, this broker's current or former partitions that a metadata change affects: directly, or through
+ * their settings or brokers.
+ */
 export function* affectedReplicas(changes: MetadataDelta, deps: AffectedReplicasDeps): Iterable<PartitionImage> {
   const { nodeId, image, slots, brokers } = deps
   for (const partition of changes.partitions((topicId, number) => image.partition(topicId, number)))

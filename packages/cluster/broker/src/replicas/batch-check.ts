@@ -1,21 +1,21 @@
 import { baseOffset, crcMatches, lastOffsetDelta, leaderEpoch, nextOffset, wholeBatchBytes } from '@millrace/records'
 
-/** The end of the log that the batches must continue. */
+/** The state of the log that replicated batches are validated against. */
 export interface ExpectedBatches {
   /** Where the log ends once everything staged is written. */
   readonly endOffset: number
   /** The leader epoch of the last batch. Epochs never go down. */
   readonly lastEpoch: number
-  /** The leader epoch of the session. No batch may have a later one. */
+  /** The replication session's leader epoch, which no batch may exceed. */
   readonly maxEpoch: number
-  /** The log is empty. Its start may be within the first batch, because records were deleted. */
+  /** Whether the log is empty. If so, its start offset may lie inside the first batch, because records were deleted. */
   readonly empty: boolean
 }
 
 export interface CheckedBatches {
   /** What is wrong with the batches, or null. */
   readonly problem: string | null
-  /** One view for each batch. */
+  /** The individual batches, as views of the received bytes. */
   readonly batches: readonly Uint8Array[]
   readonly endOffset: number
   readonly lastEpoch: number
@@ -63,7 +63,7 @@ function batchProblem(part: Uint8Array, at: number, expected: ExpectedBatches): 
   return crcMatches(part, at) ? null : `the batch at offset ${base} does not match its CRC`
 }
 
-/** Batches are contiguous, in compacted logs too. */
+/** Whether a batch continues the log without a gap. Batches are contiguous even in compacted logs. */
 function continues(base: number, next: number, { endOffset, empty }: ExpectedBatches): boolean {
   return base === endOffset || (base < endOffset && empty && next > endOffset)
 }

@@ -43,9 +43,9 @@ interface StagedAppend {
   highWatermark: number
   logStart: number
   bytes: number
-  /** The batches may lack records in favor of later ones below this offset; 0 if they lack none. */
+  /** The offset below which compaction may have removed records from these batches, or 0 if they have no gaps. */
   compactedEnd: number
-  /** The log has not admitted them when they were due. */
+  /** Whether the batches are delayed because the log could not accept them yet. */
   isDelayed: boolean
 }
 
@@ -73,7 +73,10 @@ export class FollowerAppends {
     return this.batchCount
   }
 
-  /** The number of those that were written or dropped. The replica keeps no view of them. */
+  /**
+   * The number of staged batches that have since been written or dropped. The replica no longer references their
+   * memory.
+   */
   get releasedCount(): number {
     return this.batchCount - (this.staged?.batches.length ?? 0)
   }
@@ -83,7 +86,7 @@ export class FollowerAppends {
     if (this.replica.outOfService !== ErrorCode.NONE) return null
     if (this.staged !== null && (this.staged.from !== from || this.staged.endOffset !== message.baseOffset)) {
       this.write()
-      // What could not be written belongs to a session that has ended. The new one continues where the log ends now.
+      // Drop the unwritten batches of the previous session. The new session continues from the current log end.
       this.drop()
     }
     const isFirst = this.staged === null
@@ -131,7 +134,10 @@ export class FollowerAppends {
     return null
   }
 
-  /** Adds the leader's offsets to the batches that were sent before them. Returns false if none of those is staged. */
+  /**
+   * Attaches the leader's new high watermark and log start to the staged batches of the same session. Returns false if
+   * there are none.
+   */
   stageProgress(leader: number, progress: Pick<Append, 'session' | 'highWatermark' | 'logStart'>): boolean {
     const { staged } = this
     if (staged?.from.leader !== leader || staged.from.session !== progress.session) return false
@@ -140,7 +146,10 @@ export class FollowerAppends {
     return true
   }
 
-  /** Writes as many of the staged batches as the log admits. The leader's window limits those that wait. */
+  /**
+   * Writes as many staged batches as the log accepts. The leader's flow control window bounds how many are left
+   * waiting.
+   */
   writeAdmitted(): void {
     for (let hasWritten = false; this.staged !== null && !this.log.appendsBlocked; hasWritten = true) {
       const { batches, bytes } = this.staged
@@ -164,7 +173,8 @@ export class FollowerAppends {
     const { baseOffset, lastEpoch, highWatermark, logStart, batches, bytes } = staged
     const { leader, session } = staged.from
     if (this.mayWrite(staged)) {
-      // If the disk is full, the state machine has left the leader already, and doesn't need to know what was not written.
+      // A failed append needs no further handling. If the disk is full, the state machine has already stopped following
+      // the leader.
       if (!this.log.tryAppend(batches, deps.world.clock.wallMs())) return
       assert(replica.log.endOffset === staged.endOffset, 'the log does not end with the replicated batches')
       deps.counters.followerAppends++
@@ -202,7 +212,7 @@ export class FollowerAppends {
     return true
   }
 
-  /** Adopts the leader's state of the producers below an empty log, unless the log has had their batches itself. */
+  /** Adopts the leader's producer state, but only if this log is empty and has no producer state of its own. */
   inheritProducers(state: Uint8Array): void {
     const { log, outOfService } = this.replica
     const isBlank = log.logStart === log.endOffset && logProducers(log).size === 0
@@ -213,13 +223,13 @@ export class FollowerAppends {
     this.staged = null
   }
 
-  /** The log may be written again. */
+  /** Schedules the staged batches once the log accepts writes again. */
   resume(): void {
     if (this.staged !== null) this.deps.pending.addReplicated(this)
   }
 }
 
-/** Returns the first `count` batches as if they had been sent alone, and the others if there are any. */
+/** Splits a staged append into its first `count` batches and the remainder, which is null if nothing is left. */
 function split(all: StagedAppend, count: number): [StagedAppend, StagedAppend | null] {
   if (count >= all.batches.length) return [all, null]
   const batches = all.batches.slice(0, count)
@@ -238,7 +248,7 @@ function hasOffsetGaps(batch: Uint8Array): boolean {
 
 /** How a follower changed its log to match the leader's. */
 export interface Truncation {
-  /** The end of the log before and after. */
+  /** The log end offset before and after the truncation. */
   readonly from: number
   readonly to: number
   /** The whole log was deleted. */

@@ -7,11 +7,14 @@ import type { ReplicaSlots } from './replica-slots.ts'
 
 /** The controller considers a directory full until it has accepted records for this long, so that leadership does not flap. */
 const PROBATION_US = 10_000_000
-/** A disk may stall only under load. So the time doubles, up to this, for one that stalls again within this time after its return. */
+/**
+ * The probation doubles, up to this limit, if a disk stalls again within this time of recovering. Some disks stall only
+ * under load.
+ */
 const MAX_PROBATION_US = 600_000_000
 
 interface Probation {
-  /** Until when the directory is reported. */
+  /** The time until which the directory is reported as full. */
   readonly untilUs: number
   readonly lengthUs: number
 }
@@ -28,15 +31,18 @@ export interface FullDirectoriesDeps {
 }
 
 /**
- * Takes replicas out of their ISRs while their disk is full or stalled, because they can't append. The controller learns of both as full
- * directories, and moves leaderships to replicas that can.
+ * Removes replicas from their ISRs while their disk is full or stalled. Both conditions are reported to the controller
+ * as "full", and it moves leadership to replicas that can still append.
  */
 export class FullDirectories {
   /** The directories that the controller considers full. */
   reported: readonly Uuid[] = []
   private readonly deps: FullDirectoriesDeps
   private readonly probations = new Map<LogDirectory, Probation>()
-  /** Replicas whose last write failed. They append nothing until the next `check`, so that not every batch is tried. */
+  /**
+   * Replicas whose last write failed. They reject appends until the next `check`, rather than retrying the disk for
+   * every batch.
+   */
   private readonly refused = new Set<BrokerReplica>()
 
   constructor(deps: FullDirectoriesDeps) {
@@ -54,7 +60,10 @@ export class FullDirectories {
     replica.setUnwritable(true)
   }
 
-  /** To be called about every second, and when a directory becomes writable or unwritable, or the reason changes. */
+  /**
+   * Updates which directories are reported as full. Call it about once a second, and whenever a directory's writability
+   * or its reason changes.
+   */
   check(): void {
     const { directories, world } = this.deps
     const now = world.clock.monotonicUs()
@@ -78,7 +87,10 @@ export class FullDirectories {
     this.probations.set(directory, { untilUs: now + lengthUs, lengthUs })
   }
 
-  /** A probation is cut back to `PROBATION_US` while a partition rejects writes for lack of a replica in this directory. */
+  /**
+   * Shortens a directory's probation to `PROBATION_US` if a partition is rejecting writes because it needs a replica in
+   * this directory.
+   */
   private shortenIfNeeded(directory: LogDirectory, now: number): void {
     const { untilUs = 0, lengthUs = 0 } = this.probations.get(directory) ?? {}
     if (now >= untilUs || now < untilUs - lengthUs + PROBATION_US) return

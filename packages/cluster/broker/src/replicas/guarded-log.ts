@@ -9,20 +9,23 @@ export interface GuardedLogOwner {
   full(error: IoError): void
   /** The disk failed, and can't be trusted any more. */
   failed(error: IoError): void
-  /** This log is damaged, its disk is not. */
+  /** Called when this log is damaged but the disk is healthy. */
   quarantined(reason: string): void
   /** Appends are possible again, after `appendsBlocked` was true. */
   released(): void
 }
 
-/** A replica's writes to its log: distinguishes kinds of failures, and keeps the order in which things must reach the disk. */
+/**
+ * Wraps a replica's log writes. It classifies failures, and ensures that checkpoints and appends reach the disk in the
+ * right order.
+ */
 export class GuardedLog {
   private readonly log: PartitionLog
   private readonly directory: LogDirectory
   private readonly timers: Timers
   private readonly owner: GuardedLogOwner
   private checkpointed: number
-  /** Writes of checkpoints that the next append has to wait for. */
+  /** The number of pending checkpoint writes that the next append must wait for. */
   private holds = 0
   /** The wall time of the last attempt to append. Journal replay at startup does not count. */
   writtenMs: number
@@ -41,14 +44,17 @@ export class GuardedLog {
     return this.holds > 0
   }
 
-  /** Returns false if nothing was written. `writeThrough` is that of `PartitionLog.append`. */
+  /** Appends the batches, and returns false if nothing was written. For `writeThrough`, see `PartitionLog.append`. */
   tryAppend(batches: readonly Uint8Array[], nowMs: number, writeThrough = false): boolean {
     assert(!this.appendsBlocked, 'an append overtakes a checkpoint that must be on disk first')
     this.writtenMs = nowMs
     return this.write(() => this.log.append(batches, nowMs, writeThrough))
   }
 
-  /** Whether a crash of the process may lose records below `end`, whatever is written, because the last truncation is not on disk. */
+  /**
+   * Whether a process crash could lose records below `end` even after they are written, because the last truncation is
+   * not yet on disk.
+   */
   mayLose(end: number): boolean {
     return this.log.truncating && this.log.durableEnd < end
   }
@@ -62,7 +68,10 @@ export class GuardedLog {
     return this.attempt(run, (error) => this.owner.full(error))
   }
 
-  /** Changes the log in another way than by an append. Returns false if that failed: after a transient failure it can be retried, otherwise the owner was notified. */
+  /**
+   * Runs a log operation other than an append, and returns false if it fails. A transient failure can be retried. Any
+   * other failure is reported to the owner.
+   */
   change(run: () => void): boolean {
     return this.attempt(run, () => undefined)
   }
@@ -80,12 +89,12 @@ export class GuardedLog {
   }
 
   /**
-   * Writes the high watermark into the checkpoint, as far as the records below it are on disk. After an unclean election it may be lower
-   * than before. Then the checkpoint must be on disk before the next append. Otherwise:
+   * Checkpoints the high watermark, capped at the durable end offset. An unclean election can lower it, in which case
+   * the checkpoint must reach the disk before the next append. Otherwise:
    *
-   * 1. The checkpoint says 100. The replica truncates to 80, where the log of the new leader ends.
-   * 2. It appends new records 80 to 99, which are not committed, and crashes.
-   * 3. It restarts with the high watermark 100, and treats them as committed.
+   * 1. The checkpoint says 100. The replica truncates to 80, where the new leader's log ends.
+   * 2. It appends new, uncommitted records 80 to 99, and crashes.
+   * 3. It restarts with a high watermark of 100, and treats them as committed.
    */
   checkpointWatermark(offset: number): void {
     if (offset === this.checkpointed) return
@@ -107,15 +116,18 @@ export class GuardedLog {
     })
   }
 
-  /** The next appends lack tombstones below `endOffset`. The log must know that after a crash, too, because it may lead later. */
+  /**
+   * Records that the leader has purged tombstones below `endOffset`. This is persisted before the next append, because
+   * the replica may become leader after a crash.
+   */
   adoptPurge(endOffset: number, epoch: number): void {
     this.holds++
     this.log.adoptPurge({ epoch, endOffset }, (error) => this.release(error))
   }
 
   /**
-   * Updates the compaction mark for batches from the leader of `epoch`, which may lack records in favor of later ones below `endOffset`.
-   * Appends are blocked meanwhile. A log that was emptied drops the mark of its former records.
+   * Records that batches from the leader of `epoch` may be compacted below `endOffset`, and blocks appends until that
+   * is stored. An emptied log drops its old compaction mark.
    */
   adoptCompaction(endOffset: number, epoch: number): void {
     const { log } = this
@@ -127,7 +139,10 @@ export class GuardedLog {
     log.adoptCompaction({ epoch, endOffset }, (error) => this.release(error))
   }
 
-  /** The leader sends this state only to an empty log, so it must be on disk before the first append. */
+  /**
+   * Stores the leader's producer state. It must be on disk before the first append, because the leader sends it only to
+   * an empty log.
+   */
   inheritProducers(state: Uint8Array): void {
     const { snapshots = null } = this.log
     if (snapshots === null) return
@@ -142,7 +157,7 @@ export class GuardedLog {
     else if (this.holds === 0) this.owner.released()
   }
 
-  /** Damage in one log is not a failure of its directory. */
+  /** Handles a disk error. A damaged log is quarantined without failing its whole directory. */
   private diskError(error: IoError): void {
     const { quarantined } = this.log
     if (quarantined === null) this.owner.failed(error)

@@ -11,7 +11,9 @@ import type { GuardedLog } from './guarded-log.ts'
 import { type AppendCallback, type AppendResponses, type OffsetAssignment, ProduceQueue } from './produce-queue.ts'
 import type { LeaderReplica } from './replica-state.ts'
 
-/** How long batches wait for a disk that takes none of them. By then their clients have timed out, and may retry. */
+/**
+ * How long staged batches wait for a disk that makes no progress. By then their clients have timed out and may retry.
+ */
 const MAX_WAIT_US = 30_000_000
 
 export interface LeaderAppendsDeps {
@@ -22,7 +24,10 @@ export interface LeaderAppendsDeps {
   readonly pending: PendingReplicas
 }
 
-/** With acks=1, NOT_LEADER_OR_FOLLOWER tells a client that its batch was not written. One that has waited for the high watermark may have been. */
+/**
+ * Replaces NOT_LEADER_OR_FOLLOWER for an acks=1 batch that waited for the high watermark. Clients take that error to
+ * mean "not written", but this batch may have been.
+ */
 function withUnknownOutcome(callback: AppendCallback): AppendCallback {
   const wrapped: AppendCallback = (error, ...result) =>
     callback(error === ErrorCode.NOT_LEADER_OR_FOLLOWER ? ErrorCode.REQUEST_TIMED_OUT : error, ...result)
@@ -31,8 +36,8 @@ function withUnknownOutcome(callback: AppendCallback): AppendCallback {
 }
 
 /**
- * The batches that clients produce to a leader: staged on arrival, and written at the end of the turn with one write. While the disk does not
- * keep up, or has not done the last truncation, they stay staged, and their requests wait.
+ * Handles the batches produced to a leader. They are staged on arrival and written together at the end of the event
+ * loop turn. They stay staged, and their requests wait, while the disk is overloaded or a truncation is pending.
  */
 export class LeaderAppends implements ProducedBatches {
   private readonly replica: LeaderReplica
@@ -41,7 +46,7 @@ export class LeaderAppends implements ProducedBatches {
   private readonly queue: ProduceQueue
   /** The callers of `awaitDrain`, each with the number of staged batches that it waits for. */
   private waiting: { count: number; readonly done: () => void }[] = []
-  /** Runs while staged batches wait for the disk. */
+  /** The timeout for staged batches that are waiting for the disk. */
   private timer: Timer | null = null
 
   constructor(replica: LeaderReplica, deps: LeaderAppendsDeps, log: GuardedLog) {
@@ -74,7 +79,7 @@ export class LeaderAppends implements ProducedBatches {
   append(batch: Uint8Array, requestedAcks: 0 | 1 | -1, callback: AppendCallback, origin: BatchOrigin = 'client'): void {
     const { replica, deps, queue } = this
     const acks = this.effectiveAcks(requestedAcks)
-    // Open transactions may still end in a topic that is about to be deleted.
+    // A topic that is about to be deleted still accepts markers, so that open transactions can end.
     const isClosed = replica.settings.closure === 'deleting' && !isControl(batch, 0)
     const error = isClosed ? ErrorCode.NOT_ENOUGH_REPLICAS : this.appendRejection(acks)
     if (error !== ErrorCode.NONE) {
@@ -91,16 +96,19 @@ export class LeaderAppends implements ProducedBatches {
   }
 
   /**
-   * In Kafka, a record that the only in-sync replica has acknowledged is below the high watermark, and programs rely on that.
-   * Here the high watermark waits for the disk, so the acknowledgment waits with it. It does not wait for a follower that is
-   * proposed for the ISR, which can hold back the high watermark for as long as there is no controller.
+   * Treats acks=1 as acks=all if the leader is the only in-sync replica. In Kafka, such a record is below the high
+   * watermark once acknowledged, and applications rely on that. Our high watermark waits for the disk, so the
+   * acknowledgement must too.
+   *
+   * The exception is a pending ISR expansion, which can hold back the high watermark for as long as there is no
+   * controller.
    */
   private effectiveAcks(acks: 0 | 1 | -1): 0 | 1 | -1 {
     const { machine } = this.replica
     return acks === 1 && machine.isr.length === 1 && !machine.isrPending && machine.enoughReplicas ? -1 : acks
   }
 
-  /** A batch of an idempotent producer that is in the log already, or whose sequence numbers don't continue those in the log. */
+  /** Responds to an idempotent producer's batch that is a duplicate or out of sequence. */
   private respondWithoutWrite(
     verdict: ProducerCheckResult,
     batch: Uint8Array,
@@ -116,12 +124,12 @@ export class LeaderAppends implements ProducedBatches {
       return responses.reject({ callback, error, message, logStart: this.replica.logStart })
     }
     if (verdict.outcome === 'accepted' || acks === 0) return
-    // The same response as the first time, with the time of the append if the topic has log-append time.
+    // Repeat the original response, including the append time if the topic uses LogAppendTime.
     const logAppendTimeMs = this.replica.settings.logAppendTime ? verdict.timestampMs : -1
     const { baseOffset, lastOffset } = verdict
     const { highWatermark, enoughReplicas } = this.replica.machine
     const { logStart } = this.replica
-    // A duplicate that cannot be acknowledged yet waits like one with acks=all.
+    // Acknowledge an acks=1 duplicate now if it is safe from a crash. Otherwise it waits as with acks=all.
     if (acks === 1 && !this.log.mayLose(lastOffset + 1)) {
       // If the first request had acks=all, the batch may still be in memory only.
       if (!this.log.preserve(lastOffset + 1)) return responses.fail(callback, ErrorCode.KAFKA_STORAGE_ERROR)
@@ -136,14 +144,14 @@ export class LeaderAppends implements ProducedBatches {
     const { queue } = this
     const { log } = this.replica
     for (let hasWritten = false; queue.stagedCount > 0 && !this.log.appendsBlocked; hasWritten = true) {
-      // During a truncation, a crash would lose records that are acknowledged with acks=1.
+      // Write nothing while a truncation is pending, because a crash would lose records acknowledged with acks=1.
       const count = log.truncating ? 0 : admittedCount(log, queue.stagedBatches, queue.stagedBytes)
       if (count === 0) return this.delay(hasWritten)
       this.write(count)
     }
   }
 
-  /** Writes the first staged batches, then has them sent to the followers, and acknowledges acks=1. */
+  /** Writes the first `count` staged batches, schedules their replication, and acknowledges those with acks=1. */
   private write(count: number): void {
     const { queue, replica, deps } = this
     const error = replica.leaderError()
@@ -209,7 +217,7 @@ export class LeaderAppends implements ProducedBatches {
     if (this.queue.stagedCount > 0) this.failStaged(ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }
 
-  /** Sees each input before the state machine does, to measure what the produce requests wait for. */
+  /** Observes each state machine input beforehand, to measure what produce requests are waiting for. */
   observe(input: PartitionInput): void {
     this.queue.acknowledging = input.kind === 'ack' ? input.from : -1
     if (input.kind === 'durable') this.queue.markStored(input.endOffset, this.deps.world.clock)
@@ -245,7 +253,7 @@ export class LeaderAppends implements ProducedBatches {
     queue.checkInvariants(machine.highWatermark, log.endOffset)
   }
 
-  /** The log may be written again. */
+  /** Schedules the staged batches once the log accepts writes again. */
   resume(): void {
     if (this.queue.stagedCount > 0) this.deps.pending.addProduced(this)
   }

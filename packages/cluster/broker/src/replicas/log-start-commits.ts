@@ -15,17 +15,17 @@ interface LogStartCommitsDeps {
 }
 
 /**
- * Commits the offsets of DeleteRecords requests to the metadata log, where every later leader finds them. One commit is in flight, however many
- * clients ask.
+ * Commits DeleteRecords offsets to the metadata log, so that future leaders honour them. Only one commit is in flight
+ * at a time.
  */
 export class LogStartCommits {
   private readonly replica: Replica
   private readonly deps: LogStartCommitsDeps
   private readonly waiters: LogStartWaiters
-  /** An offset was checked against the log of its leader epoch, and counts only in that one. */
+  /** The next start offset to commit. It is valid only in the leader epoch in which it was checked against the log. */
   private next: { readonly leaderEpoch: number; readonly startOffset: number } | null = null
   private isCommitting = false
-  /** The offset that a controller of an older release could not record. */
+  /** The start offset that could not be committed because the controller runs an older release. */
   private unsupportedEnd = 0
 
   constructor(replica: Replica, deps: LogStartCommitsDeps, waiters: LogStartWaiters) {
@@ -34,14 +34,15 @@ export class LogStartCommits {
     this.waiters = waiters
   }
 
-  /** Requests up to this offset do not wait for the controller. */
+  /** DeleteRecords requests up to this offset do not need to wait for the controller. */
   get completedEnd(): number {
     return Math.max(this.replica.deletedEnd, this.unsupportedEnd)
   }
 
   raise(offset: number): void {
     const { deletedEnd, machine, settings } = this.replica
-    // Each leader of a mirror topic gets the offset from the source. It can lie within a batch, where a restarted copy could not continue.
+    // Mirror topics skip the commit, because each leader fetches the log start from the source. That offset can also
+    // fall inside a batch, where mirroring could not resume.
     if (offset <= deletedEnd || settings.mirror !== null) return
     this.unsupportedEnd = 0
     const { leaderEpoch } = machine
@@ -66,7 +67,7 @@ export class LogStartCommits {
     const { topic, partition, settings } = this.replica
     // The previous release accepts commits only for tiered topics.
     const isUnsupported = error === ErrorCode.UNSUPPORTED_VERSION || error === ErrorCode.INVALID_CONFIG
-    // Otherwise the controller knows a newer leader epoch, or has not responded. Clients retry after both errors.
+    // Fail the requests with a retriable error. Typically the controller knows a newer leader epoch or did not respond.
     if (!isUnsupported || settings.config.remoteStorageEnable)
       return this.waiters.failAll(error === ErrorCode.REQUEST_TIMED_OUT ? error : ErrorCode.NOT_LEADER_OR_FOLLOWER)
     this.deps.partitionLogger.warn({ topic, partition, offset }, UNSUPPORTED)

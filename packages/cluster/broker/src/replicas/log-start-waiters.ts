@@ -6,7 +6,9 @@ interface Waiter {
   readonly done: (error: ErrorCode, lowWatermark: number) => void
 }
 
-/** DeleteRecords requests that wait until every in-sync replica has moved its log start, and the metadata log has it. */
+/**
+ * The DeleteRecords requests that are waiting for the new log start to reach all in-sync replicas and the metadata log.
+ */
 export class LogStartWaiters {
   private readonly waiters = new Set<Waiter>()
 
@@ -14,7 +16,10 @@ export class LogStartWaiters {
     return this.waiters.size === 0
   }
 
-  /** The caller cancels the returned timer when its request has timed out. Otherwise a client that keeps retrying would exhaust memory. */
+  /**
+   * Adds a waiter. The caller must cancel the returned timer when its request times out, or a retrying client would
+   * exhaust memory.
+   */
   add(offset: number, done: (error: ErrorCode, lowWatermark: number) => void): Timer {
     const waiter = { offset, done }
     this.waiters.add(waiter)

@@ -75,7 +75,7 @@ export class MirrorAppends implements CopiedLog, LoadedLog {
   inheritProducers(state: Uint8Array): boolean {
     if (!this.isBlank || !this.isLoading || this.replica.leaderError() !== ErrorCode.NONE) return false
     this.log.inheritProducers(state)
-    // A follower gets the state only at the start of a session.
+    // Restart the replication sessions, because followers receive the producer state only when a session starts.
     this.replica.endSessions()
     return true
   }
@@ -89,7 +89,7 @@ export class MirrorAppends implements CopiedLog, LoadedLog {
     return open
   }
 
-  /** Their leader epoch is changed in place. */
+  /** Appends mirrored batches, overwriting their leader epoch in place. */
   append(batches: readonly Uint8Array[]): ErrorCode {
     const { replica } = this
     const { machine } = replica
@@ -135,7 +135,10 @@ export class MirrorAppends implements CopiedLog, LoadedLog {
   }
 }
 
-/** A restore point can have values that a tombstone had already removed, so its retention has to begin again. */
+/**
+ * Clears the delete horizon, which restarts the tombstones' retention. A restore point can contain old values that
+ * these tombstones must remove again.
+ */
 function withoutDeleteHorizon(batch: Uint8Array): Uint8Array {
   if (!hasDeleteHorizon(batch, 0)) return batch
   const copy = new Uint8Array(batch)

@@ -9,7 +9,7 @@ import {
 } from '@millrace/metadata'
 import type { BrokerState, PartitionState } from '@millrace/replication'
 
-/** The committed metadata of a partition in the form that its state machine takes. */
+/** Converts a partition's committed metadata to the input of its state machine. */
 export function partitionState(
   image: PartitionImage,
   minInsyncReplicas: number,
@@ -27,7 +27,7 @@ export function partitionState(
     staleLeaderEpoch,
   } = image
   const uncleanlyElected = image.leaderRecovery === 'recovering'
-  // Metadata of older versions doesn't name the epochs that an unclean election lost: then it may be all of them.
+  // Older metadata does not say which epochs an unclean election lost, so assume that it may be all of them.
   const isUnknown = uncleanlyElected && image.lostToEpoch === 0
   const lostEpochs = isUnknown ? { from: 0, to: leaderEpoch } : { from: image.lostFromEpoch, to: image.lostToEpoch }
   return {
@@ -48,13 +48,13 @@ export function partitionState(
 }
 
 /**
- * The brokers of the cluster in the form that the state machines of leaders take. A change replaces the map, because a replica that is updated
- * some turns later must not see new brokers beside its old partition.
+ * The broker states that partition leaders need. The map is copied on write, so that a replica whose update is still
+ * pending never sees new broker states with its old partition state.
  */
 export class BrokerStates {
   map: ReadonlyMap<number, BrokerState> = new Map()
 
-  /** Returns those of these brokers whose state has changed. */
+  /** Refreshes the given brokers, and returns the IDs of those that changed. */
   update(image: ClusterImage, ids: Iterable<number>): ReadonlySet<number> {
     const changed = new Set<number>()
     for (const id of ids) {
@@ -72,14 +72,17 @@ function toBrokerState({ epoch, fenced, shuttingDown }: BrokerImage): BrokerStat
 }
 
 /**
- * Whether the cluster relies on the records of this broker's replica: it is in the ISR or may be elected, or it led last and no other
- * replica is known to have all records.
+ * Whether the cluster relies on this broker's replica: it is in the ISR or ELR, or it was the last leader and no other
+ * replica is known to be complete.
  */
 export function isReliedOn({ isr, elr, lastKnownElr }: PartitionImage, nodeId: number): boolean {
   return isr.includes(nodeId) || elr.includes(nodeId) || lastKnownElr.includes(nodeId)
 }
 
-/** Whether an unclean election after this leader epoch has chosen this broker's replica, whatever records it lacks. */
+/**
+ * Whether this broker's replica won an unclean election after leader epoch `since`, which means that any data loss was
+ * accepted.
+ */
 export function hasAcceptedLoss(image: PartitionImage, nodeId: number, since: number): boolean {
   return image.leader === nodeId && image.leaderEpoch > since && isElectedUncleanly(image)
 }
@@ -89,7 +92,10 @@ export function assignedDirectory({ replicas, directories }: PartitionImage, nod
   return directories[replicas.indexOf(nodeId)] ?? null
 }
 
-/** Whether this broker's replica was restored from a backup. A new stamp clears the directory's mark, but the partition remembers it. */
+/**
+ * Whether this broker's replica was restored from a disk backup. It also checks the partition's metadata, because a new
+ * generation clears the directory's `outdated` flag.
+ */
 export function isStaleCopy(image: PartitionImage, nodeId: number, { brokers }: ClusterImage): boolean {
   const isOutdated = brokers.get(nodeId)?.outdated.includes(assignedDirectory(image, nodeId) ?? '') === true
   return isOutdated || (image.staleLeaderEpoch > 0 && image.rebuilding.includes(nodeId))

@@ -10,7 +10,7 @@ import {
   setLogAppendTime,
 } from '@millrace/records'
 
-/** A produced batch, until it is written at the end of this turn. */
+/** A produced batch that is waiting to be written at the end of the event loop turn. */
 interface StagedBatch {
   readonly batch: Uint8Array
   readonly acks: 0 | 1 | -1
@@ -38,12 +38,12 @@ export interface AssignedBatches {
   readonly baseOffset: number
   readonly endOffset: number
   readonly bytes: number
-  /** One of them has acks=1. */
+  /** Whether any of the batches has acks=1, and so must not stay buffered in memory. */
   readonly writeThrough: boolean
 }
 
 export interface OffsetAssignment {
-  /** The number of staged batches, from the first one on, that are written. By default all are. */
+  /** How many of the leading staged batches to write. Defaults to all. */
   readonly count?: number
   readonly baseOffset: number
   readonly leaderEpoch: number
@@ -52,8 +52,9 @@ export interface OffsetAssignment {
 }
 
 /**
- * The produce requests of one partition: staged until the end of the turn, then parked in the order of their offsets until the high watermark passes
- * them. A change of leadership empties the queue, unless the same leader continues in the very next epoch.
+ * The produce requests of one partition. They are staged until the end of the event loop turn, then wait in offset
+ * order for the high watermark. A leadership change empties the queue, unless the same leader continues in the very
+ * next epoch.
  */
 export class ProduceQueue {
   /** The follower whose acknowledgment the replica is handling, or -1. */
@@ -64,7 +65,7 @@ export class ProduceQueue {
   private waiters: Waiter[] = []
   /** Waiters before this index are completed. */
   private head = 0
-  /** The waiters up to this offset know that the leader's disk has their batches. */
+  /** The offset up to which waiters have been marked as stored on the leader's disk. */
   private storedEnd = 0
 
   constructor(responses: AppendResponses) {
@@ -97,7 +98,7 @@ export class ProduceQueue {
     if (callback.progress !== undefined) callback.progress.unstored++
   }
 
-  /** A retry of a batch that is staged: it gets the same response. */
+  /** Attaches a retry to its staged original, so that both receive the same response. */
   addRetry(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback): void {
     const first = this.staged.findLast((staged) => isSame(staged.batch, batch))
     assert(first !== undefined, `producer ${producerId(batch, 0)} retries a batch that is not staged`)
@@ -105,7 +106,7 @@ export class ProduceQueue {
     first.retries.push({ acks, callback })
   }
 
-  /** A retry of a batch that was written earlier, and is not committed yet. */
+  /** Parks a retry whose original batch is written but not yet committed. */
   park(waiter: Waiter): void {
     const { waiters } = this
     let at = waiters.length
@@ -151,7 +152,7 @@ export class ProduceQueue {
     else if (acks === 1) this.responses.succeed(waiter, logStart)
   }
 
-  /** Notes in the progress of the waiters that the leader's disk has the batches below `endOffset`. */
+  /** Updates the waiters' metrics to show that the batches below `endOffset` are on the leader's disk. */
   markStored(endOffset: number, clock: Clock): void {
     let nowUs = 0
     for (let at = this.waiters.length - 1; at >= this.head; at--) {
@@ -165,7 +166,10 @@ export class ProduceQueue {
     this.storedEnd = Math.max(this.storedEnd, endOffset)
   }
 
-  /** Completes everything below the high watermark; with NOT_ENOUGH_REPLICAS_AFTER_APPEND if the ISR is smaller than `min.insync.replicas`. */
+  /**
+   * Completes the requests below the high watermark. They fail with NOT_ENOUGH_REPLICAS_AFTER_APPEND if the ISR is
+   * below `min.insync.replicas`.
+   */
   completeUpTo(highWatermark: number, enoughReplicas: boolean, logStart: number): void {
     const error = enoughReplicas ? ErrorCode.NONE : ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND
     for (let waiter = this.waiters[this.head]; waiter !== undefined; waiter = this.waiters[this.head]) {
@@ -227,7 +231,10 @@ function isSame(one: Uint8Array, other: Uint8Array): boolean {
   )
 }
 
-/** Receives the result of an append. `baseOffset`, `logStart` and `logAppendTimeMs` are -1 if they are unknown, and mostly after an error. */
+/**
+ * Receives the result of an append. `baseOffset`, `logStart` and `logAppendTimeMs` are -1 if unknown, as they are after
+ * most errors.
+ */
 export type AppendCallback = ((
   error: ErrorCode,
   baseOffset: number,
@@ -238,17 +245,17 @@ export type AppendCallback = ((
 ) => void) & { progress?: AppendProgress | undefined }
 
 /**
- * Tells the metrics what the batches of a request have waited for. All their callbacks share one such object, so it
- * ends up with the times of the slowest batch. No decision depends on it.
+ * Records what a produce request waited for. It is used only for metrics. All batches of a request share one object, so
+ * it ends up with the slowest batch's times.
  */
 export interface AppendProgress {
-  /** When the transaction coordinator last answered for a batch; 0 without a transaction. */
+  /** When the transaction coordinator last verified a batch, or 0 for a non-transactional request. */
   verifiedUs: number
   /** The number of batches that wait for the leader's disk. */
   unstored: number
   /** When the leader's disk last finished a batch. */
   storedUs: number
-  /** The follower whose acknowledgment committed the last batch, or -1 if something else did. */
+  /** The follower whose acknowledgement committed the last batch, or -1 if the commit had another trigger. */
   lastFollower: number
 }
 
@@ -261,7 +268,7 @@ interface Appended {
 interface AppendResponse extends Appended {
   readonly error: ErrorCode
   readonly logStart: number
-  /** The reason of a rejection, if the error code doesn't say it. */
+  /** Explains a rejection if the error code alone does not. */
   readonly message?: string
 }
 

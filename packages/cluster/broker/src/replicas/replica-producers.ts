@@ -34,8 +34,8 @@ import {
 } from '@millrace/transactions'
 
 /**
- * The idempotent producers of one partition, and their sequence numbers. The log updates them with every change, truncations and restarts
- * included. A leader checks each batch against them before it is staged.
+ * Tracks a partition's idempotent producers and their sequence numbers. The log keeps this state current, including
+ * across truncations and restarts. The leader checks each batch against it before staging.
  */
 export class ReplicaProducers implements BatchObserver, LargeState {
   readonly large: LargeState = this
@@ -68,7 +68,7 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     return verdict
   }
 
-  /** A batch was rejected without `check`. Later ones of its producer must not overtake it. */
+  /** Records a batch that was rejected before `check`, so that its producer's later batches cannot overtake it. */
   refused(batch: Uint8Array): void {
     this.arrived(this.read(batch, 0))
   }
@@ -77,7 +77,7 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     if (header.producerId >= 0 && !this.states.hasProducer(header.producerId)) this.first.arrived(header)
   }
 
-  /** Why a marker must not be written; NONE if it may. */
+  /** Validates a transaction marker. Returns NONE if it may be written. */
   checkMarker(marker: MarkerBatch): ErrorCode {
     return this.states.checkMarker(marker)
   }
@@ -92,18 +92,24 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     return this.states.transactionStart(producer) >= 0
   }
 
-  /** Batches that `check` accepted and that are not in the log will not be written. */
+  /** Forgets the batches that `check` accepted but that will not be written. */
   dropStaged(): void {
     this.states.dropStaged()
   }
 
-  /** Only these of the accepted batches are still to be written. A retry of another one gets its offset. */
+  /**
+   * Resets the staged batches to those given, after a partial write. A retry of an already written batch then receives
+   * its offset.
+   */
   keepStaged(batches: readonly Uint8Array[]): void {
     this.states.dropStaged()
     for (const batch of batches) if (producerId(batch, 0) !== -1) this.states.accept(this.read(batch, 0))
   }
 
-  /** The high watermark has reached `offset`, the log begins at `logStart`, and its files at `storedStart`. */
+  /**
+   * Reports the new high watermark (`offset`), the log start offset, and the first offset still on disk
+   * (`storedStart`).
+   */
   offsetsAdvanced(offset: number, logStart: number, storedStart: number): void {
     this.states.committedUpTo(offset)
     this.states.logStartMoved(logStart, storedStart)
@@ -116,8 +122,10 @@ export class ReplicaProducers implements BatchObserver, LargeState {
   }
 
   /**
-   * The first offset of the oldest transaction whose marker is missing or not committed; Infinity when there is none. For those that ended shortly before a restart
-   * it is unknown. They are ignored, as in Kafka: otherwise consumers would get nothing until the other replicas are back.
+   * Returns the first offset of the oldest transaction without a committed marker, or Infinity if there is none.
+   *
+   * As in Kafka, transactions that ended just before a restart are ignored, because their first offset is unknown.
+   * Otherwise consumers would be blocked until the other replicas return.
    */
   firstUnstableOffset(highWatermark: number): number {
     this.unreplicated.committedUpTo(highWatermark)
@@ -141,7 +149,7 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     return runSteps(this.expirySteps(nowMs, expirationMs))
   }
 
-  /** Runs one step of that expiration. Returns whether more steps remain. */
+  /** Runs one step of producer expiry. Returns whether more steps remain. */
   expireSome(nowMs: number, expirationMs: number): boolean {
     this.expiry ??= this.expirySteps(nowMs, expirationMs)
     if (this.expiry.next().done === true) this.expiry = null
@@ -162,7 +170,7 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     return this.states.size
   }
 
-  /** Those with an open transaction come first, the oldest one first. */
+  /** Returns all producers. Producers with an open transaction come first, ordered by oldest transaction. */
   all(): Iterable<ProducerView> {
     return this.states.producers()
   }
@@ -249,7 +257,7 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     header.transactional = isTransactional(bytes, at)
     header.control = isControl(bytes, at)
     header.baseOffset = baseOffset(bytes, at)
-    // Compaction keeps the timestamp of a batch without records in the base timestamp.
+    // When compaction empties a batch, it keeps the batch's timestamp in the base timestamp field.
     header.maxTimestamp = recordCount(bytes, at) === 0 ? baseTimestamp(bytes, at) : maxTimestamp(bytes, at)
     const marker = header.control ? readMarker(bytes, at) : NO_MARKER
     header.coordinatorEpoch = marker.coordinatorEpoch
@@ -263,7 +271,10 @@ class UnreplicatedTransactions {
   private readonly ended = new CompletedTransactions()
   private lowest = Infinity
 
-  /** The first offset of all of them; Infinity when there is none. Each fetch asks for it. */
+  /**
+   * The lowest first offset of these transactions, or Infinity if there are none. It is cached, because every fetch
+   * reads it.
+   */
   get firstOffset(): number {
     return this.lowest
   }
@@ -301,7 +312,7 @@ function readMarker(bytes: Uint8Array, at: number): typeof NO_MARKER {
   }
 }
 
-/** The producers of a log. They are its observer, which every log gets when its directory is opened. */
+/** Returns a log's producer state, which is attached as the log's observer when its directory is opened. */
 export function logProducers({ observer, topic, partition }: PartitionLog): ReplicaProducers {
   assert(observer instanceof ReplicaProducers, `the log of ${topic}-${partition} has no producer states`)
   return observer

@@ -19,9 +19,8 @@ import type { ReplicaState } from './replica-state.ts'
 type Found = (error: ErrorCode, hit: TimestampHit | null) => void
 
 /**
- * Reads of consumers. They get no records at or above the high watermark, and an error if they expect another leader epoch. With isolation `read_committed` they
- * get none at or above the last stable offset, where the oldest transaction begins that is open or whose marker is not committed.
- * The leader reads the offsets below the local log from the remote tier.
+ * Serves consumer reads. Reads stop at the high watermark, or at the last stable offset with `read_committed`, and fail
+ * if the consumer's leader epoch does not match. The leader serves offsets below the local log from the remote tier.
  */
 export class ReplicaReads {
   private readonly world: World
@@ -78,14 +77,20 @@ export class ReplicaReads {
     }
   }
 
-  /** Remote records count once they are downloaded, so that a fetch waits for them as it does for new ones. */
+  /**
+   * Estimates the bytes available to a fetch. Remote records count only once downloaded, so a fetch waits for them just
+   * as it waits for new records.
+   */
   private availableBytes(replica: ReadReplica, offset: number, end: number): number {
     if (!isRemote(replica, offset)) return estimatedBytes(replica, end - offset)
     const isReady = this.remote?.reader.prepare(this.remote.remoteLog(replica), offset) ?? true
     return isReady ? Math.max(1, (replica.tierHead?.bytes ?? 0) + replica.log.sizeBytes) : 0
   }
 
-  /** The offset is above the end of the log. Until the controller has confirmed that this broker leads, there is just nothing to read. */
+  /**
+   * Handles a fetch above the log end offset. It sees no data and no error until the controller confirms that this
+   * broker still leads.
+   */
   private aboveLogEnd(replica: ReplicaState & CheckedReplica): FetchState {
     const error = this.outOfRangeCheck.errorFor(replica)
     if (error !== ErrorCode.NONE) return errorState(error)
@@ -98,7 +103,8 @@ export class ReplicaReads {
     if (isRemote(replica, offset)) return this.readRemote(replica, offset, limits, done)
     const { maxBytes, memory, isolation } = limits
     const callback: Done<LogSlice> = (error, late) => {
-      // Local retention has overtaken the read. Even if it got the records, their aborted transactions are forgotten.
+      // Local retention deleted this offset during the read, so retry from the remote tier. Even if we got the records,
+      // their aborted transactions are no longer known locally.
       if (this.remote !== null && offset < replica.machine.logStart && error?.code !== 'EAGAIN') {
         replica.touch()
         return done(null, pendingSlice(offset))
@@ -128,7 +134,8 @@ export class ReplicaReads {
     done: Done<ReplicaSlice>,
   ): ReplicaSlice | null {
     const { remote } = this
-    // The head of a follower may be behind its local log, which would look like a hole.
+    // Only the leader reads the remote tier. A follower's tier head may lag behind its local log start, which would
+    // look like a gap.
     if (remote === null || replica.leaderError() !== ErrorCode.NONE) {
       const reason = remote === null ? 'remote.log.storage.url is not set' : 'this broker does not lead the partition'
       const error = new IoError(
@@ -157,7 +164,10 @@ export class ReplicaReads {
     })
   }
 
-  /** Reads a few uploaded batches in the background, also on a follower. `arrived` is not called if that fails. */
+  /**
+   * Reads a few batches from the remote tier in the background. It also works on a follower. `arrived` is not called on
+   * failure.
+   */
   readRemoteBlock(replica: ReadReplica, offset: number, arrived: (slice: ReplicaSlice) => void): void {
     this.remote?.reader.readBlock(this.remote.remoteLog(replica), offset, (error, slice) => {
       if (error === null) arrived(slice)
@@ -192,8 +202,8 @@ export class ReplicaReads {
   }
 
   /**
-   * Searches for a record by its timestamp. One that the client may not read yet is treated as not found. The local log comes first, because records
-   * move only from there to the remote tier, so none is missed.
+   * Finds a record by timestamp, ignoring records that the client may not read yet. It searches the local log before
+   * the remote tier, so that a record that moves between them is not missed.
    */
   find(
     replica: ReadReplica,
@@ -223,7 +233,7 @@ export class ReplicaReads {
     else log.offsetForTimestamp(timestamp, directory.failOnStall(found))
   }
 
-  /** A remote record precedes the one that the local log has found. */
+  /** Searches the remote tier. A match there takes precedence over the `local` match, because it has a lower offset. */
   private findRemote(
     replica: ReadReplica,
     { timestamp, local }: { timestamp: number | 'max'; local: TimestampHit | null },
@@ -251,11 +261,15 @@ export class ReplicaReads {
     const newest = machine.role === 'leader' ? machine.leaderEpoch : log.lastEpoch
     if (epoch < 0 || epoch > newest) return { error, epoch: -1, endOffset: -1 }
     if (epoch === newest) return { error, epoch, endOffset: log.endOffset }
-    // An epoch whose records are all deleted or remote ends at the local log start. So a consumer that is there or below doesn't truncate.
+    // If all records of the epoch are deleted or remote, report the local log start as its end, so that a consumer at
+    // or below that offset does not truncate.
     return { error, ...(log.epochEnd(epoch) ?? { epoch, endOffset: log.logStart }) }
   }
 
-  /** Only the bucket knows where an epoch ends below the local log. Without its response, the result is that of `epochEnd`. */
+  /**
+   * Like `epochEnd`, but looks up epochs below the local log in the remote tier. Falls back to `epochEnd` if the bucket
+   * does not respond.
+   */
   findEpochEnd(
     replica: ReadReplica,
     epoch: number,
@@ -283,7 +297,10 @@ export class ReplicaReads {
   }
 }
 
-/** Why a consumer can't read here: out of service, another leader epoch than it expects (74, 75), or not the leader (6). */
+/**
+ * Returns the error for a consumer read if the replica is out of service, has a different leader epoch, or is not the
+ * leader.
+ */
 function readError(replica: ReplicaState, currentLeaderEpoch: number, leaderOnly = true): ErrorCode {
   const error = replica.serviceError()
   if (error !== ErrorCode.NONE) return error
@@ -296,27 +313,34 @@ function readError(replica: ReplicaState, currentLeaderEpoch: number, leaderOnly
 }
 
 /**
- * Only such a follower serves consumers. Another one may lack committed records, so it would report their offsets as out of range, or let consumers wait for
- * records that it does not get.
+ * Whether the replica is an in-sync follower, the only kind that may serve consumers. Other followers may lack
+ * committed records, so they would report valid offsets as out of range or leave consumers waiting.
  */
 function isInSyncFollower({ image, machine, unwritable }: ReplicaState): boolean {
   return image.leader !== -1 && image.isr.includes(machine.brokerId) && !unwritable
 }
 
-/** A follower can adopt the leader's local log start before it has the head that covers those records, so only its head shows what is deleted. */
+/**
+ * Returns the log start offset to report. A tiered follower uses its tier head, because its local log start can advance
+ * before it learns that those records were uploaded.
+ */
 function reportedStart({ machine, settings, tierHead, logStart }: ReplicaState): number {
   return machine.role !== 'leader' && settings.config.remoteStorageEnable ? (tierHead?.startOffset ?? 0) : logStart
 }
 
-/** The offset is below the start of this log. Each replica applies retention by itself, so only the leader knows whether the records are gone, and only it reads the remote tier. */
+/**
+ * Handles a fetch below the log start. A follower sends the consumer to the leader: replicas apply retention
+ * independently, and only the leader reads the remote tier.
+ */
 function belowLogStart({ machine }: ReplicaState): FetchState {
   return errorState(machine.role === 'leader' ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.NOT_LEADER_OR_FOLLOWER)
 }
 
 /**
- * Where the readable part of the log ends: at the high watermark, or with `read_committed` (1) at the last stable offset. That is never below the log start, also
- * when the first records of an open transaction were deleted: a consumer that begins at the end would get OFFSET_OUT_OF_RANGE. Nor is it in the remote
- * tier, which has only decided transactions.
+ * Returns the end of the readable log: the high watermark, or the last stable offset for `read_committed` (1).
+ *
+ * The result is never below the local log start, even if an open transaction's first records were deleted. Otherwise a
+ * consumer that starts at the end would get OFFSET_OUT_OF_RANGE. The remote tier holds only decided transactions.
  */
 function readableEnd(replica: ReplicaState, isolation: 0 | 1): number {
   const { machine, producers } = replica
@@ -330,8 +354,11 @@ function withAborted({ producers }: ReplicaState, offset: number, slice: LogSlic
 }
 
 /**
- * The replica that the consumer should read from; -1 for this one. A leader lets the selector choose among the followers that have the offset. A
- * follower names the leader for remote records, because after an error kafkajs rejoins its group and asks the same follower again.
+ * Returns the preferred read replica, or -1 for this replica. A leader lets the selector pick among the followers that
+ * have the offset.
+ *
+ * A follower redirects reads of remote records to the leader. After an error, kafkajs would rejoin its group and fetch
+ * from the same follower again.
  */
 function preferredReadReplica(
   replica: ReplicaState,
@@ -355,14 +382,18 @@ function errorState(error: ErrorCode): FetchState {
   return { error, highWatermark: -1, lastStableOffset: -1, logStart: -1, ...NOTHING_TO_READ }
 }
 
-/** Estimated from the average size of the records: enough to decide whether `min.bytes` may be reached. */
+/**
+ * Estimates the size of `records` records from the log's average record size, which is accurate enough for `min.bytes`.
+ */
 function estimatedBytes(replica: ReplicaState, records: number): number {
   const { sizeBytes, endOffset, logStart } = replica.log
   const span = Math.max(1, endOffset - logStart)
   return Math.max(1, Math.ceil((sizeBytes * Math.min(records, span)) / span))
 }
 
-/** The epoch of the record at `offset`: the smallest one that ends above it. -1 for a remote record, so that the response does not need the bucket. */
+/**
+ * Returns the leader epoch of the record at `offset`. Returns -1 for a remote record, to avoid a request to the bucket.
+ */
 function epochAt(replica: ReplicaState, offset: number): number {
   const { log, machine } = replica
   if (isRemote(replica, offset)) return -1

@@ -25,19 +25,21 @@ export class ReplicaReports {
   }
 
   /**
-   * The controller removes the replicas that the metadata assigns to a failed directory from their ISRs. It doesn't know of a log that
-   * was in another directory than the assigned one, because an operator moved it, so that replica is reported.
+   * Reports a replica in a failed directory if the metadata assigns it to a different one, as after a manual move. The
+   * controller would not otherwise know to remove it from the ISR.
    */
   reportMisplaced(image: PartitionImage, failed: LogDirectory): void {
-    // If this is the only replica in sync, the partition has to wait for the directory.
+    // Do not report the last in-sync replica. Its partition has to wait for the directory to return.
     if (assignedDirectory(image, this.nodeId) === failed.directoryId || image.isr.length < 2) return
     this.quarantine(image, { reason: DIRECTORY_FAILED, blank: false })
   }
 
   /**
-   * Reports an empty replica in neither ISR nor ELR while the partition has no leader. If all replicas turn out to be empty, the controller
-   * can elect one. A log is treated as empty only if it certainly never had records: recovery has not truncated it, and it is in the assigned
-   * directory, not in the replacement of a lost one.
+   * Reports an empty replica of a leaderless partition if it is outside the ISR and ELR. If all replicas turn out to be
+   * empty, the controller can elect any of them.
+   *
+   * A log counts as empty only if it definitely never had records: recovery did not truncate it, and it is in the
+   * assigned directory rather than on a replacement disk.
    */
   reportIfEmpty({ image, found }: ReplicaSlot): void {
     const { topicId, partition, leader, replicas } = image

@@ -42,7 +42,10 @@ export class ReplicaSet implements ReplicaOwner {
   private readonly alignment: TierAlignment
   /** How many logs are being created. */
   private creating = 0
-  /** While a change of the image is being followed: the slots that get their replica after that. */
+  /**
+   * The slots whose replicas will start once the current metadata change has been applied. Null if no change is in
+   * progress.
+   */
   private postponed: Set<ReplicaSlot> | null = null
   private started = false
   private ended = false
@@ -64,7 +67,7 @@ export class ReplicaSet implements ReplicaOwner {
     return this.creating > 0
   }
 
-  /** Some slots do not have the state of the image yet. */
+  /** Whether a metadata change is still being applied to the slots. */
   get isFollowing(): boolean {
     return this.postponed !== null
   }
@@ -78,7 +81,10 @@ export class ReplicaSet implements ReplicaOwner {
 
   // Changes of the metadata.
 
-  /** Follows a change of the image, which must contain the current registration of this broker and stay as it is until the last step. */
+  /**
+   * Applies a metadata change in steps. The image must contain this broker's current registration, and must not change
+   * until the last step.
+   */
   *imageChanged(changes: MetadataDelta): Steps {
     this.postponed = new Set()
     try {
@@ -88,7 +94,7 @@ export class ReplicaSet implements ReplicaOwner {
     }
   }
 
-  /** One step for each replica. */
+  /** Applies the changes, yielding after each replica. */
   private *applyChanges(changes: MetadataDelta, postponed: ReadonlySet<ReplicaSlot>): Steps {
     const { nodeId, slots } = this
     const { image } = this.replicaDeps.membership
@@ -102,18 +108,19 @@ export class ReplicaSet implements ReplicaOwner {
     for (const slot of postponed) yield this.resume(slot)
   }
 
-  /** After the registration, and after a snapshot. */
+  /** Reconciles all replicas with the metadata. Runs after registration and after loading a snapshot. */
   private *reconcileAll(): Steps {
     const { image } = this.replicaDeps.membership
-    // This broker may have missed both the deletion of a topic and its undelete.
+    // Also compare the topic's incarnation, because this broker may have missed both a deletion and the following
+    // undelete.
     const isOwn = ({ topicId, partition }: { topicId: Uuid; partition: number }, epoch: number): boolean =>
       image.partition(topicId, partition)?.replicas.includes(this.nodeId) === true &&
       epoch >= topicIncarnation(image, topicId)
     for (const slot of this.slots.slots()) if (!isOwn(slot.image, slot.image.leaderEpoch)) yield this.remove(slot)
-    // Before logs are created: a topic that was recreated uses the same directory names.
+    // Move stray logs aside before creating new ones, because a recreated topic uses the same directory names.
     this.directories.moveAsideIf(({ log }) => !isOwn(log, log.incarnation))
     for (const partition of image.partitionsOf(this.nodeId)) yield this.reconcile(partition)
-    // What remains are duplicate logs of partitions whose log in another directory is used.
+    // Any logs still unclaimed are duplicates of logs that are in use in another directory.
     this.directories.deleteIf((duplicate) => this.isLeftByMove(duplicate))
     this.directories.moveAsideIf(() => true)
     this.started = true
@@ -129,7 +136,8 @@ export class ReplicaSet implements ReplicaOwner {
     // The controller has assigned another directory in place of an offline one: the replica starts with an empty log there.
     const isMoved = assignedDirectory(slot.image, this.nodeId) !== assignedDirectory(image, this.nodeId)
     if (slot.phase === 'offline' && isMoved && slot.move === null) return this.add(image)
-    // From now on fewer replicas have what is acknowledged, so an older copy of this directory must be recognised.
+    // Advance the directory generations when the ISR shrinks. Fewer replicas now hold new records, so a restored copy
+    // of this disk must be detectable.
     const isrShrank = slot.image.isr.some((id) => !image.isr.includes(id))
     if (isrShrank && image.isr.includes(this.nodeId)) this.generations.advance()
     slot.image = image
@@ -144,7 +152,9 @@ export class ReplicaSet implements ReplicaOwner {
     } else if (slot.phase === 'serving' && slot.found !== null) this.serve(slot, slot.found)
   }
 
-  /** The broker has a new epoch, and state machines must not continue under the old one. `imageChanged` creates new ones. */
+  /**
+   * Ends all replicas, because their state machines are tied to the old broker epoch. `imageChanged` recreates them.
+   */
   epochLost(): void {
     for (const slot of this.slots.slots()) this.slots.endReplica(slot, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }
@@ -179,12 +189,15 @@ export class ReplicaSet implements ReplicaOwner {
     const { repaired } = found.log
     const reason = found.log.quarantined ?? (repaired && image.replicas.length > 1 ? REPAIRED : null)
     if (reason === null) return repaired ? this.acceptRepair(slot, found) : this.serve(slot, found)
-    // If the topic is deleted before the log is replaced, `file.delete.delay.ms` applies to it.
+    // Configure the log, so that `file.delete.delay.ms` applies if the topic is deleted during the quarantine.
     found.log.configure(this.factory.settingsFor(image).log)
     this.enterQuarantine(slot, { reason, blank: false })
   }
 
-  /** Uses a repaired log: no other replica has the records that it lacks, or their loss was accepted. */
+  /**
+   * Puts a repaired log into service. Used when no other replica has the missing records, or their loss has been
+   * accepted.
+   */
   private acceptRepair(slot: ReplicaSlot, found: FoundLog): void {
     const { topic, partition } = slot.image
     slot.phase = 'creating'
@@ -202,14 +215,16 @@ export class ReplicaSet implements ReplicaOwner {
     const directory = assignedDirectory(image, this.nodeId)
     const isUnassigned = directory === UNASSIGNED
     const hiddenIn = this.started ? null : this.directories.findUnreadable(image)
-    // The log is in a directory that is offline or was removed. The replica waits for the directory, or for the assignment of another one.
+    // The assigned directory is offline or was removed. The replica stays offline until it returns or another directory
+    // is assigned.
     if (directory !== null && !isUnassigned && !this.directories.has(directory)) slot.phase = 'offline'
     else if (hiddenIn !== null && image.replicas.length === 1) this.leaveOffline(slot, hiddenIn)
     else if (this.isLogMissing(image) && isStaleCopy(image, this.nodeId, this.replicaDeps.membership.image))
       this.enterQuarantine(slot, { reason: NOT_IN_BACKUP, blank: false })
     else if (this.isLogMissing(image) && image.replicas.length > 1)
       this.enterQuarantine(slot, { reason: LOG_MISSING, blank: this.directories.areAllOnline && hiddenIn === null })
-    // An empty log would displace the directory that can't be read, and be treated as blank. So it waits for a leader to copy from.
+    // If the partition directory is unreadable, wait for a leader to copy from. An empty log would replace it and look
+    // as if it never had records.
     else if (!isUnassigned && hiddenIn === null) this.create(slot)
     else {
       slot.phase = 'quarantined'
@@ -217,7 +232,10 @@ export class ReplicaSet implements ReplicaOwner {
     }
   }
 
-  /** The only log of the partition may be in a directory that can't be read. An empty one would displace it. */
+  /**
+   * Keeps a replica offline because its unreadable directory may hold the partition's only log, which an empty log must
+   * not replace.
+   */
   private leaveOffline(slot: ReplicaSlot, directory: string): void {
     const { topic, partition } = slot.image
     slot.phase = 'offline'
@@ -226,12 +244,13 @@ export class ReplicaSet implements ReplicaOwner {
   }
 
   /**
-   * When the broker starts, a replica in ISR or ELR should have a log. It lacks one if the broker stopped before it could create it, or if
-   * the directory was deleted, and the broker can't tell which. The replica must not lead with an empty log while others may have records, so
-   * the controller decides. A backup proves nothing about later records, so even the only replica then waits for an unclean election.
-   * Without this rule:
+   * Whether a replica without a log should have had one: the broker is starting, and the replica is in the ISR or ELR.
    *
-   * 1. All brokers stop, and the partition directory of an in-sync replica is deleted.
+   * We cannot tell whether the log was never created or was deleted. The replica must not lead with an empty log while
+   * others may have records, so the controller decides. On a disk restored from a backup, even a sole replica waits for
+   * an unclean election. Without this rule:
+   *
+   * 1. All brokers stop, and an in-sync replica's partition directory is deleted.
    * 2. Its broker starts first, creates an empty log, and is elected.
    * 3. The other replicas return, and truncate acknowledged records to match it.
    */
@@ -275,7 +294,10 @@ export class ReplicaSet implements ReplicaOwner {
     }
   }
 
-  /** A state machine must not start from an old partition and new settings, so it waits until all slots have the state of the image. */
+  /**
+   * Starts a slot's replica once the current metadata change is fully applied, so that it never combines old partition
+   * state with new settings.
+   */
   private resumeSoon(slot: ReplicaSlot): void {
     if (this.postponed === null) return this.resume(slot)
     this.postponed.delete(slot)
@@ -291,7 +313,7 @@ export class ReplicaSet implements ReplicaOwner {
     const { image } = slot
     slot.phase = 'serving'
     slot.quarantine = null
-    // A state machine is bound to its broker epoch. `imageChanged` creates one for the next epoch.
+    // A state machine needs a valid broker epoch. Without one, `imageChanged` creates it after the next registration.
     if (!this.replicaDeps.membership.applied) return
     if (!this.alignment.align(slot, found.log)) return this.replace(slot)
     const replica = this.factory.create(image, found, this)
@@ -312,7 +334,7 @@ export class ReplicaSet implements ReplicaOwner {
   /** Puts a suspended replica back into service, with the log that the metadata has chosen. */
   resumeWith(slot: ReplicaSlot, found: FoundLog): void {
     slot.found = found
-    // An older copy of the directory lacks this log, and must be recognised.
+    // Advance the generations, so that a restored copy of the directory from before the move is detected.
     this.generations.advance()
     const reason = found.log.quarantined
     if (found.directory.failure !== null) slot.phase = 'offline'
@@ -320,12 +342,15 @@ export class ReplicaSet implements ReplicaOwner {
     else this.serve(slot, found)
   }
 
-  /** Whether the last process stopped in a move of this log, and the assigned directory has the log intact. */
+  /**
+   * Whether this log is a leftover of a disk move that a restart interrupted, and the assigned directory has an intact
+   * copy.
+   */
   private isLeftByMove({ log }: FoundLog): boolean {
     const slot = this.slots.get(log.topicId, log.partition)
     if (slot === undefined || this.moveList.get(log) === undefined) return false
     if (slot.replica?.directory.directoryId !== assignedDirectory(slot.image, this.nodeId)) return false
-    // The assigned log can be the older one, if it was restored from a backup.
+    // Compare the end offsets, because the assigned log may be the older one if its disk was restored from a backup.
     return slot.replica.log.endOffset >= log.endOffset
   }
 
@@ -339,7 +364,10 @@ export class ReplicaSet implements ReplicaOwner {
     this.enterQuarantine(slot, { reason, blank: false, hasAcked })
   }
 
-  /** The state machine waits for a truncation that failed because the disk is full. A new one requests it again. */
+  /**
+   * Restarts a replica after a delay when its truncation failed on a full disk. The new state machine will request the
+   * truncation again.
+   */
   restartLater(replica: BrokerReplica): void {
     const slot = this.slots.slotOf(replica)
     if (slot === null) return
@@ -389,7 +417,8 @@ export class ReplicaSet implements ReplicaOwner {
     if (slot.found === null) slot.quarantine = null
     this.reports.done(slot.image)
     if (leader === -1 || (leader === this.nodeId && slot.found !== null)) return
-    // The controller assigns a directory when it unfences this broker. Its choice cannot be foreseen: a disk may fill or recover until then.
+    // Wait for the controller to assign a directory when it unfences this broker. We cannot predict its choice, because
+    // a disk may fill up or recover before then.
     if (slot.found === null && assignedDirectory(slot.image, this.nodeId) === UNASSIGNED) return
     if (slot.found === null || !isElectedUncleanly(slot.image)) return this.replace(slot)
     const { leaderEpoch } = slot.image
@@ -399,7 +428,10 @@ export class ReplicaSet implements ReplicaOwner {
     })
   }
 
-  /** A proposal may still add the replica to the ISR, until the controller begins a new leader epoch. Those of earlier releases do not. */
+  /**
+   * Waits for a new leader epoch, because until then a pending proposal could still add the replica to the ISR. Older
+   * controllers do not bump the epoch, so we proceed if the report is ignored.
+   */
   private awaitLeaderEpoch(slot: ReplicaSlot, quarantine: Quarantine): void {
     const { image } = slot
     const isWaiting = (): boolean =>
@@ -429,7 +461,7 @@ export class ReplicaSet implements ReplicaOwner {
 
   // Removal.
 
-  /** The topic was deleted, or the partition is assigned to other brokers. */
+  /** Removes a replica after its topic was deleted or its partition was reassigned. */
   private remove(slot: ReplicaSlot): void {
     const { topicId, topic, partition, leaderEpoch } = slot.image
     if (this.slots.remove(slot)) this.factory.forgetTopic(topicId)
@@ -440,7 +472,7 @@ export class ReplicaSet implements ReplicaOwner {
     const exists = this.replicaDeps.membership.image.topics.has(topicId)
     this.slots.endReplica(slot, exists ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     this.replicaDeps.partitionLogger.info({ topic, partition, epoch: leaderEpoch }, 'replica removed')
-    // While a log is being created, the callback deletes it.
+    // If the log is still being created, the creation callback will delete it.
     const isCreating = slot.phase === 'creating' || slot.phase === 'replacing'
     if (slot.found !== null && !isCreating) this.directories.delete(slot.found)
   }

@@ -17,11 +17,14 @@ export type SlotPhase = 'creating' | 'serving' | 'quarantined' | 'replacing' | '
 /** Why a replica is in quarantine. */
 export interface Quarantine {
   readonly reason: string
-  /** There is no log, and as far as the disks show there never was one. */
+  /** Whether the replica has no log and, as far as the disks show, never had one. */
   readonly blank: boolean
-  /** The leader of the epoch in which it began may still propose the replica for the ISR, because of earlier acknowledgements. */
+  /**
+   * Whether the leader may still propose this replica for the ISR, based on acknowledgements sent before the
+   * quarantine.
+   */
   readonly hasAcked?: boolean
-  /** The leader epoch in which it began. */
+  /** The leader epoch in which the quarantine began. */
   readonly leaderEpoch: number
 }
 
@@ -35,13 +38,19 @@ export interface SlotMove {
 
 /** A partition that the metadata assigns to this broker, and the state of its replica. */
 export interface ReplicaSlot {
-  /** When it was added, or suspended for a move. Requests wait a while for its replica. */
+  /**
+   * When the slot was added or was suspended for a disk move. Requests wait for the replica for a limited time from
+   * then.
+   */
   pendingSinceUs: number
   image: PartitionImage
   phase: SlotPhase
   found: FoundLog | null
   replica: BrokerReplica | null
-  /** Null also for a quarantined replica that has no log and was in neither ISR nor ELR. */
+  /**
+   * Why the replica is quarantined. It stays null for a quarantined replica that has no log and was in neither the ISR
+   * nor the ELR.
+   */
   quarantine: Quarantine | null
   move: SlotMove | null
   removed: boolean
@@ -80,7 +89,7 @@ export class ReplicaSlots {
     getOrInsert(this.topics, topicId, () => new Map()).set(partition, slot)
   }
 
-  /** Returns whether the topic has no partition here any more. */
+  /** Removes a slot. Returns true if it was the topic's last partition on this broker. */
   remove({ image: { topicId, partition } }: ReplicaSlot): boolean {
     const partitions = this.topics.get(topicId)
     if (partitions === undefined) return false
@@ -102,7 +111,7 @@ export class ReplicaSlots {
     replica.end(error)
   }
 
-  /** Null if the replica has ended. */
+  /** Returns a replica's slot, or null if the replica has ended. */
   slotOf(replica: BrokerReplica): ReplicaSlot | null {
     const slot = this.get(replica.topicId, replica.partition)
     return slot?.replica === replica ? slot : null

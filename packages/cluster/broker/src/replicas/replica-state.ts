@@ -6,34 +6,37 @@ import type { LogDirectory } from '../directories/log-directory.ts'
 import type { ReplicaProducers } from './replica-producers.ts'
 import type { TopicSettings } from './topic-settings.ts'
 
-/** What the read path and the append paths see of their replica. They cannot reach each other through it. */
+/** The view of a replica that the read and append paths use. It deliberately gives them no access to each other. */
 export interface ReplicaState {
   readonly topic: string
   readonly partition: number
   readonly image: PartitionImage
   readonly settings: TopicSettings
-  /** The committed state of the remote tier, as of `image` and `settings`. */
+  /** The committed state of the partition's remote tier, from the same metadata version as `image` and `settings`. */
   readonly tierHead: TierHead | null
   /** According to the metadata, the records below this offset are deleted. */
   readonly deletedEnd: number
-  /** The log start offset that clients see, across both tiers. Those of `log` and `machine` are the local one. */
+  /**
+   * The log start offset that clients see, across both tiers. `log.logStart` and `machine.logStart` cover only the
+   * local log.
+   */
   readonly logStart: number
   readonly directory: LogDirectory
   readonly log: PartitionLog
-  /** Only the replica steps the state machine, because it must apply every output. */
+  /** The state machine without `step`. Only the replica may step it, because every output must be applied. */
   readonly machine: Omit<PartitionMachine, 'step'>
   readonly producers: ReplicaProducers
-  /** The state machine knows that nothing can be appended, because the disk is full or stalled. */
+  /** Whether the state machine has been told that the disk is full or stalled. */
   readonly unwritable: boolean
-  /** NONE if the replica is in service, as leader or follower. */
+  /** Returns NONE if the replica is in service as leader or follower, or else the error for clients. */
   serviceError(): ErrorCode
-  /** NONE if the replica may serve clients as the leader. */
+  /** Returns NONE if the replica may serve clients as leader, or else the error for clients. */
   leaderError(): ErrorCode
 }
 
 /** A replica as the append paths of a leader see it. */
 export interface LeaderReplica extends ReplicaState {
-  /** Reports a write up to `endOffset` to the state machine, and has it sent to the followers. */
+  /** Reports a write up to `endOffset` to the state machine, and schedules its replication. */
   appended(endOffset: number): void
   /** Makes all followers begin new sessions. */
   endSessions(): void

@@ -4,26 +4,30 @@ const MAX_INTERVAL_MS = 100
 const MIN_INTERVAL_MS = 5
 /** An idle replica gets a tick at this interval, or more often if `replica.lag.time.max.ms` is short. */
 const IDLE_INTERVAL_MS = 5_000
-/** A follower may seem to lag by the time between two ticks of its idle leader. */
+/**
+ * How often an idle leader ticks per `replica.lag.time.max.ms`. A follower can appear to lag by up to one such
+ * interval.
+ */
 const IDLE_TICKS_PER_LAG_TIME = 6
 const MIN_BUCKETS = 10
 
-/** What a replica needs to get ticks. */
 export interface Tickable {
-  /** While this is above 0 the replica gets every tick. It counts them down. */
+  /** While this is positive, the replica receives every tick, and decrements it each time. */
   readonly dueTicks: number
   tick(nowUs: number): void
 }
 
 /**
- * Gives replicas their ticks: each tick while something happens to them, and else one per interval. That interval is a time, not a number of ticks: on an
- * overloaded host ticks are late, and a leader whose ticks are too far apart takes them for pauses and removes no follower from the ISR.
+ * Ticks the replicas: busy replicas on every tick, and idle replicas once per interval.
+ *
+ * The interval is measured in time rather than ticks, because ticks are late on an overloaded host. A leader would
+ * mistake widely spaced ticks for pauses, and never remove a follower from the ISR.
  */
 export class ReplicaTicks {
   /** The time between two ticks. */
   readonly intervalUs: number
   private readonly busy = new Set<Tickable>()
-  /** All replicas. An idle one gets a tick when its set has its turn. */
+  /** All replicas, spread over buckets that are ticked in rotation, so that idle replicas are ticked too. */
   private readonly buckets: readonly Set<Tickable>[]
   private readonly bucketByReplica = new Map<Tickable, Set<Tickable>>()
   private added = 0
@@ -50,7 +54,7 @@ export class ReplicaTicks {
     this.busy.delete(replica)
   }
 
-  /** To be called when `dueTicks` rises from 0. */
+  /** Marks a replica as busy. Call it when its `dueTicks` rises from 0. */
   wake(replica: Tickable): void {
     this.busy.add(replica)
   }

@@ -38,7 +38,7 @@ import type { ReplicaTicks } from './replica-ticks.ts'
 import type { TopicSettings } from './topic-settings.ts'
 import { TransactionalAppends, type TransactionalAppendsDeps } from './transactional-appends.ts'
 
-/** A replica gets every tick for this many ticks after an event. That outlasts the maximum retry backoff of its state machine. */
+/** How many ticks a replica stays busy after an event. This outlasts its state machine's longest retry backoff. */
 const BUSY_TICKS = 30
 const RESIGNS =
   'this leader reaches too few followers: offering them the leadership; check the network between the brokers'
@@ -52,7 +52,7 @@ export interface ReplicaDeps extends LeaderAppendsDeps, FollowerAppendsDeps, Tra
   readonly directories: LogDirectories
   readonly streams: { send(replica: BrokerReplica, message: PartitionMessage): void }
   readonly fullDirectories: { writeRefused(replica: BrokerReplica, error: IoError): void }
-  /** The replica may have another role, leader or leader epoch, or it is out of service. */
+  /** Called when a replica's role, leader or leader epoch may have changed, or it has gone out of service. */
   roleChanged(replica: BrokerReplica): void
 }
 
@@ -60,33 +60,39 @@ export interface ReplicaDeps extends LeaderAppendsDeps, FollowerAppendsDeps, Tra
 export interface FollowerSender {
   readonly session: number
   readonly brokerId: number
-  /** The log has more to send. */
+  /** Signals that the log has more records to send. */
   wake(): void
   close(): void
 }
 
 /** Takes replicas out of service that cannot continue with their log. */
 export interface ReplicaOwner {
-  /** The log is damaged. `hasAcked`: its leader may assume that it is intact. */
+  /** Quarantines a replica with a damaged log. `hasAcked` means that its leader may still consider it intact. */
   quarantine(replica: BrokerReplica, reason: string, hasAcked?: boolean): void
-  /** The log could not be truncated because the disk is full. */
+  /** Restarts a replica later, because its log could not be truncated on a full disk. */
   restartLater(replica: BrokerReplica): void
 }
 
-/** Keeps a log as it was at the cut of a restore point, until that is uploaded or dropped. */
+/** Preserves a log as of a restore point's cut (its snapshot instant), until the upload finishes or is abandoned. */
 export interface CutPin {
-  /** While it is active, the high watermark stands still. */
+  /** While the hold is active, the high watermark does not advance. */
   readonly hold: { readonly isActive: boolean }
-  /** The last stable offset at the cut. A transaction that was open then must not replace a value, because a restore may abort it. */
+  /**
+   * The last stable offset at the cut. Compaction must not let a transaction that was open then replace a value,
+   * because a restore may abort it.
+   */
   readonly stableEnd: number
-  /** The records that may have to be uploaded. */
+  /** The start of the offset range that may need to be uploaded. */
   readonly tailOffset: number
   readonly endOffset: number
-  /** The last generation of the log that has them all. */
+  /** The latest log generation that still contains all pinned records. */
   generation: number
-  /** Until then their segments outlast their deletion. */
+  /** Until this time, deleted segments that contain pinned records are kept on disk. */
   readonly retainsUntilUs: number
-  /** How far the upload has read; Infinity before it begins. A purge above it would void what was read. */
+  /**
+   * The offset that the upload has reached, or Infinity before it starts. Purging tombstones above it would invalidate
+   * the data already read.
+   */
   readOffset: number
   /** Below this offset, tombstones or markers were purged after the cut. */
   purgedEnd: number
@@ -114,7 +120,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   readonly log: PartitionLog
   readonly machine: PartitionMachine
   readonly producers: ReplicaProducers
-  /** Batches from clients, and those from another cluster, while this replica leads. */
+  /** The leader's append paths, for produced batches and for batches mirrored from another cluster. */
   readonly produced: LeaderAppends
   readonly copied: MirrorAppends
   /** Batches and markers of transactions, while this replica leads. */
@@ -128,12 +134,15 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   tierHead: TierHead | null = null
   deletedEnd = 0
   pin: CutPin | null = null
-  /** While this is above 0 the replica gets every tick, else only a few: see `ReplicaTicks`. */
+  /** While this is positive, the replica receives every tick. Otherwise it is idle; see `ReplicaTicks`. */
   dueTicks = BUSY_TICKS
   unwritable = false
-  /** The leader whose stream this replica uses, or -1. Set by the streams. */
+  /** The ID of the leader whose stream this replica uses, or -1. Set by `ReplicationStreams`. */
   followedLeader = -1
-  /** The value of the broker's counter `replicaSteps` at the state machine's last input: while it stays the same, nothing about the replica has changed. */
+  /**
+   * The broker's `replicaSteps` counter at this replica's last state machine input. If it is unchanged, so is the
+   * replica.
+   */
   steps: number
   private readonly deps: ReplicaDeps
   private readonly owner: ReplicaOwner
@@ -141,7 +150,10 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   private readonly watchers = new Set<() => void>()
   private readonly logStartWaiters = new LogStartWaiters()
   private logStartCommits: LogStartCommits | null = null
-  /** The number of the last `touch`, from the same counter as `steps`. What consumers see can change without an input of the state machine. */
+  /**
+   * The `replicaSteps` counter at the last `touch`. It is separate from `steps`, because what consumers see can change
+   * without a state machine input.
+   */
   private touched = 0
   private knownWatermark: number
   private knownLogStart: number
@@ -247,7 +259,8 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     const start = Math.max(target, this.logStart)
     this.logStartCommits ??= new LogStartCommits(this, this.deps, this.logStartWaiters)
     this.logStartCommits.raise(start)
-    // Only a tiered log waits for the commit. Others must free their space even if the controller's disk is full, too.
+    // Only a tiered log waits for the controller to commit the new start. Other logs must free their space even if the
+    // controller's disk is full too.
     if (!this.settings.config.remoteStorageEnable) this.moveLogStart(start)
     this.touch()
     return this.logStartWaiters.add(start, done)
@@ -283,7 +296,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     this.applyOutput(this.machine.step(input))
   }
 
-  /** An input that the state machine has had before. It changes nothing, so the replica stays idle. */
+  /** Applies a repeated input. It changes nothing, so the replica is not marked as busy. */
   repeat(input: PartitionInput): void {
     if (this.endError === ErrorCode.NONE) this.applyOutput(this.machine.step(input))
   }
@@ -303,7 +316,8 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     this.step({ kind: 'metadata', state, brokers })
     if (this.machine.role === 'leader' && this.log.lastEpoch < this.machine.leaderEpoch)
       this.beginEpoch(this.machine.leaderEpoch)
-    // Followers adopt the log start from their leader, once their logs are compared.
+    // Only the leader applies the committed log start. Followers adopt it from the leader after their logs have been
+    // compared.
     const deletedEnd = this.machine.role === 'leader' ? this.deletedEnd : 0
     if (deletedEnd > this.log.logStart && this.endError === ErrorCode.NONE) this.moveLogStart(deletedEnd)
     this.deps.roleChanged(this)
@@ -367,7 +381,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     return pin !== null && deps.world.clock.monotonicUs() < pin.retainsUntilUs ? pin.tailOffset : Infinity
   }
 
-  /** Drops the deleted segments that a pin has kept. */
+  /** Removes the deleted segments that were kept for a restore point's upload. */
   dropUnpinned(): void {
     if (this.endError === ErrorCode.NONE) this.guardedLog.change(() => this.log.advanceLogStart(this.log.logStart))
   }
@@ -438,7 +452,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     if (!this.logStartWaiters.empty) this.touch()
   }
 
-  /** Has `notify` called at the end of the turn. */
+  /** Schedules `notify` for the end of the event loop turn. */
   touch(): void {
     this.touched = ++this.deps.counters.replicaSteps
     this.deps.pending.addChanged(this)
@@ -449,7 +463,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
       const committed = this.logStartCommits?.completedEnd ?? 0
       this.logStartWaiters.completeUpTo(Math.min(committed, computeLowWatermark(this, this.deps.brokerId)))
     }
-    // A copy: a watcher may remove itself or add others.
+    // Iterate over a copy, because a watcher may remove itself or add others.
     for (const watcher of Array.from(this.watchers)) watcher()
   }
 
@@ -486,13 +500,16 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     for (const message of send) deps.streams.send(this, message)
     if (missingAtLeader !== null) deps.membership.missingRecords.add(this, missingAtLeader)
     if (quarantine !== null) return this.owner.quarantine(this, quarantine)
-    // The state machine learns of the truncation before any other input.
+    // Report the truncation to the state machine before it receives any other input.
     if (truncates) this.step({ kind: 'truncated', endOffset: log.endOffset, generation: log.generation })
     if (machine.highWatermark !== this.knownWatermark || machine.logStart !== this.knownLogStart) this.offsetsMoved()
     guardedLog.checkpointWatermark(machine.durableHighWatermark)
   }
 
-  /** A former leader that removes only records after a cut can still upload it. */
+  /**
+   * Truncates the log. A restore point's pin stays valid if only later records are removed, so a former leader can
+   * finish its upload.
+   */
   private truncate(truncateTo: number | null, restartAt: number | null): boolean {
     const { pin, log } = this
     const isPinned = pin?.generation === log.generation
@@ -501,7 +518,10 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     return true
   }
 
-  /** Restored batches keep their older epochs, so the leader's own begins after the last of them. */
+  /**
+   * Starts a leader epoch in the log. This is deferred during a restore, because restored batches keep their older
+   * epochs.
+   */
   private beginEpoch(epoch: number): boolean {
     return this.settings.isLoading || this.guardedLog.change(() => this.log.beginEpoch(epoch))
   }

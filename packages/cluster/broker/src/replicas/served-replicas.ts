@@ -8,7 +8,10 @@ import { assignedDirectory } from './partition-state.ts'
 import type { BrokerReplica } from './replica.ts'
 import type { ReplicaSlot, ReplicaSlots } from './replica-slots.ts'
 
-/** How long requests wait for a new log. After that its disk is overloaded or hangs, and the other partitions of the requests must go on. */
+/**
+ * How long a request waits for a log to be created. Beyond that, the disk is overloaded or hung, and must not block the
+ * request's other partitions.
+ */
 export const CREATION_WAIT_US = 10_000_000
 
 interface ServedReplicasDeps {
@@ -19,7 +22,7 @@ interface ServedReplicasDeps {
   readonly directories: LogDirectories
 }
 
-/** The replicas of this broker as the handlers of Kafka's protocol see them. */
+/** This broker's replicas, as exposed to the Kafka API handlers. */
 export class ServedReplicas implements Replicas {
   private readonly brokerId: number
   private readonly clock: Clock
@@ -48,7 +51,7 @@ export class ServedReplicas implements Replicas {
   isCreatingLeader(topicId: Uuid, partition: number): boolean {
     const slot = this.slots.get(topicId, partition)
     if (slot !== undefined && !this.isStarting(slot)) return false
-    // The image can be some turns ahead of the slots.
+    // Check the metadata image, which can be a few event loop turns ahead of the replica slots.
     return this.membership.serving() && this.membership.image.partition(topicId, partition)?.leader === this.brokerId
   }
 
@@ -84,7 +87,7 @@ export class ServedReplicas implements Replicas {
   }
 
   private findInTopic(topic: TopicImage | null, partition: number, unknown: ErrorCode): Replica | ErrorCode {
-    // Before this broker is registered its image may lack topics that exist.
+    // Until this broker is registered, its metadata may be incomplete, so do not report a topic as unknown.
     if (!this.membership.serving()) return ErrorCode.NOT_LEADER_OR_FOLLOWER
     if (topic === null) return unknown
     if (partition < 0 || partition >= topic.partitions.length) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION

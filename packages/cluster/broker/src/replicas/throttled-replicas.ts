@@ -2,14 +2,14 @@ import { parseList, type Properties } from '@millrace/settings'
 
 /** The replicas of a topic whose replication is throttled while they catch up: `*`, or pairs of partition and broker. */
 export class ThrottledReplicas {
-  /** By partition. Null for `*`. */
+  /** The throttled brokers of each partition, or null for `*` (all replicas). */
   private readonly brokers: ReadonlyMap<number, ReadonlySet<number>> | null
 
   private constructor(brokers: ReadonlyMap<number, ReadonlySet<number>> | null) {
     this.brokers = brokers
   }
 
-  /** Null if there are none, as for nearly every topic. */
+  /** Parses a topic's throttled replicas. Returns null if there are none, which is the usual case. */
   static of(configs: Properties, side: 'leader' | 'follower'): ThrottledReplicas | null {
     const text = configs.get(`${side}.replication.throttled.replicas`)?.trim() ?? ''
     if (text === '*') return new ThrottledReplicas(null)

@@ -5,8 +5,10 @@ import type { ReplicaDeps } from './replica.ts'
 import type { ReplicaSlot } from './replica-slots.ts'
 
 /**
- * How a log relates to the head of its partition. `behind`: it ends too early, and has no record that is worth keeping. `diverged`: it has
- * other records than those that were uploaded, or may have.
+ * How a local log compares with the partition's remote tier.
+ *
+ * - `behind`: the log ends too early, and has no records worth keeping.
+ * - `diverged`: the log may have different records than were uploaded.
  */
 export type Alignment = 'aligned' | 'behind' | 'diverged'
 
@@ -15,7 +17,9 @@ function firstFreeOffset({ startOffset, endOffset }: TierHead): number {
   return Math.max(startOffset, endOffset)
 }
 
-/** Two logs with a record of the same leader epoch at the same offset are equal below it. */
+/**
+ * Compares a log with the remote tier. If both have the same leader epoch at an offset, they are identical below it.
+ */
 function computeAlignment(log: Pick<PartitionLog, 'logStart' | 'endOffset' | 'epochEnd'>, head: TierHead): Alignment {
   const overlapEnd = Math.min(log.endOffset, head.endOffset)
   if (log.logStart < overlapEnd) {
@@ -25,7 +29,10 @@ function computeAlignment(log: Pick<PartitionLog, 'logStart' | 'endOffset' | 'ep
   return log.endOffset < firstFreeOffset(head) ? 'behind' : 'aligned'
 }
 
-/** Keeps a new leader from reusing offsets that were uploaded or deleted. The check precedes every leader epoch, so a crash only repeats it. */
+/**
+ * Prevents a new leader from reusing offsets that were already uploaded or deleted. The check runs before every leader
+ * epoch, so it is simply repeated after a crash.
+ */
 export class TierAlignment {
   private readonly deps: ReplicaDeps
 
@@ -33,18 +40,21 @@ export class TierAlignment {
     this.deps = deps
   }
 
-  /** Whether the replica is elected, and must not lead with its log as it is. */
+  /** Whether the replica has just been elected and its log must be aligned before it can lead. */
   isDue(slot: ReplicaSlot): boolean {
     return slot.replica?.machine.leaderEpoch !== slot.image.leaderEpoch && this.check(slot) !== 'aligned'
   }
 
-  /** Where a new log of this replica begins. */
+  /** Returns the offset at which a new log for this replica must start. */
   initialOffset(slot: ReplicaSlot): number {
     const head = this.findHead(slot)
     return head === null ? 0 : firstFreeOffset(head)
   }
 
-  /** Restarts a log that is behind; it must have no state machine. Returns false if the log must be replaced instead. */
+  /**
+   * Restarts a log that is behind the remote tier. Its replica must not be running. Returns false if the log must be
+   * replaced instead.
+   */
   align(slot: ReplicaSlot, log: PartitionLog): boolean {
     const alignment = this.check(slot)
     if (alignment === 'aligned') return true
@@ -61,7 +71,10 @@ export class TierAlignment {
     return head === null || slot.found === null ? 'aligned' : computeAlignment(slot.found.log, head)
   }
 
-  /** Null for a follower, which is compared with its leader. Without tiered storage only the start offset is set. */
+  /**
+   * Returns the tier head to align with, or null for a follower, which aligns with its leader. For an untiered topic,
+   * only the start offset is set.
+   */
   private findHead({ image: { topicId, partition, leader } }: ReplicaSlot): TierHead | null {
     const { brokerId, membership } = this.deps
     if (leader !== brokerId) return null

@@ -26,19 +26,22 @@ export interface TopicSettings {
   readonly config: TopicConfig
   readonly log: LogConfig
   readonly logAppendTime: boolean
-  /** The topic of another cluster that this one mirrors, so that clients cannot write; null for others. */
+  /** The source of a mirror topic, which clients cannot write to. Null for a regular topic. */
   readonly mirror: MirrorSource | null
-  /** A restore is writing its logs, so nothing else may. */
+  /** Whether a restore is writing the topic's logs, which blocks all other writes. */
   readonly isLoading: boolean
   readonly closure: TopicClosure | null
-  /** Why the topic accepts no records from producers for now; null if it does. */
+  /** Why the topic currently rejects produced records, or null if it accepts them. */
   readonly writeRefusal: string | null
   /** `leader.replication.throttled.replicas` and `follower.replication.throttled.replicas`; null if there are none. */
   readonly throttledLeaders: ThrottledReplicas | null
   readonly throttledFollowers: ThrottledReplicas | null
 }
 
-/** The settings of this broker as text. Its own dynamic settings come first, then those of all brokers, then its file. */
+/**
+ * Returns this broker's effective settings. Precedence: its own dynamic settings, then cluster-wide dynamic settings,
+ * then its file.
+ */
 export function brokerProperties(image: Pick<ClusterImage, 'configs'>, nodeId: number, file: Properties): Properties {
   const own = image.configs({ kind: 'broker', name: String(nodeId) })
   const everywhere = image.configs({ kind: 'broker', name: '' })
@@ -48,7 +51,8 @@ export function brokerProperties(image: Pick<ClusterImage, 'configs'>, nodeId: n
 export function topicSettings(image: ClusterImage, topic: string, properties: Properties): TopicSettings {
   const configs = image.configs({ kind: 'topic', name: topic })
   const effective = effectiveTopicConfig(configs, properties)
-  // Earlier releases accepted other policies for internal topics, which delete state that is still in use.
+  // Force compaction for internal topics. Earlier releases accepted other cleanup policies, which would delete live
+  // state.
   const config = INTERNAL_TOPICS.has(topic) ? { ...effective, cleanupPolicy: ['compact'] as const } : effective
   const mirror = mirrorSource(configs)
   const loading = isLoading(image, topic)
@@ -67,7 +71,7 @@ export function topicSettings(image: ClusterImage, topic: string, properties: Pr
     throttledFollowers: ThrottledReplicas.of(configs, 'follower'),
     log: {
       segmentBytes,
-      // The active segment is never compacted, so it must be rolled in time.
+      // The active segment is never compacted, so roll it within `max.compaction.lag.ms`.
       segmentMs: compacted ? Math.min(segmentMs, maxCompactionLagMs) : segmentMs,
       segmentJitterMs,
       indexIntervalBytes,
@@ -81,7 +85,8 @@ export function topicSettings(image: ClusterImage, topic: string, properties: Pr
       minCompactionLagMs,
       maxCompactionLagMs,
       minCleanableDirtyRatio,
-      // A mirrored or restored log may be far larger than its source until it is compacted.
+      // Do not count uncompacted segments towards `retention.bytes`. Until it is compacted, a mirrored or restored log
+      // can be far larger than its source.
       compactsFirst: mirrorOrigin(configs) !== null || wasRestored(image, topic),
       ...(mirror === null && !loading ? {} : NO_CLEANUP),
       ...(config.remoteStorageEnable ? tieredLog(config, properties) : {}),
@@ -100,7 +105,7 @@ function writeRefusal(image: ClusterImage, topic: string): string | null {
     : `topic ${topic} is still being copied from another cluster: retry after it has been promoted`
 }
 
-/** A tiered log is never compacted, whatever the default of this broker is. */
+/** Returns the log settings of a tiered topic. It is never compacted, regardless of the broker's default. */
 function tieredLog(config: TopicConfig, properties: Properties): Partial<LogConfig> {
   const setting = (name: string): number => parseInteger(brokerConfigValue(properties, name))
   return {
@@ -114,7 +119,9 @@ function tieredLog(config: TopicConfig, properties: Properties): Partial<LogConf
   }
 }
 
-/** The limits for both tiers of a topic together. Without the delete policy there are none. */
+/**
+ * Returns the retention limits for the local and remote tiers combined. They are unlimited without the `delete` policy.
+ */
 export function totalRetention(config: TopicConfig): Pick<LogConfig, 'retentionMs' | 'retentionBytes'> {
   const { retentionMs, retentionBytes } = config.cleanupPolicy.includes('delete') ? config : NO_CLEANUP
   return { retentionMs, retentionBytes }

@@ -28,25 +28,25 @@ interface PendingVerification {
   readonly leaderEpoch: number
   readonly waiting: ((error: ErrorCode) => void)[]
   /**
-   * A marker of the producer was written in the meantime, so the coordinator is asked again. Otherwise:
+   * Set if a marker for this producer was written during the verification, which must then be repeated. Otherwise:
    *
-   * 1. The coordinator confirms the transaction, and its response is delayed.
+   * 1. The coordinator confirms the transaction, but its response is delayed.
    * 2. The client aborts the transaction, and the marker is written here.
    * 3. The response arrives, and the batch is written after the marker.
-   * 4. That opens a transaction which no coordinator will end, and the last stable offset stops there.
+   * 4. That opens a transaction that no coordinator will end, which blocks the last stable offset.
    */
   isOutdated: boolean
 }
 
 /**
- * The transactions of clients in a partition, while this replica leads. The first batch of a transaction waits for the coordinator; later ones of the same
- * producer wait behind it, so that they stay in order.
+ * Handles transactional writes on a partition leader. A transaction's first batch waits for the coordinator's
+ * verification, and the producer's later batches queue behind it to stay in order.
  */
 export class TransactionalAppends implements ReplicaTransactions, CoordinatedTransactions {
   private readonly replica: ReplicaState
   private readonly deps: TransactionalAppendsDeps
   private readonly appends: LeaderAppends
-  /** By producer id and epoch. */
+  /** The pending verifications, keyed by producer ID and epoch. */
   private readonly verifications = new Map<string, PendingVerification>()
 
   constructor(replica: ReplicaState, deps: TransactionalAppendsDeps, appends: LeaderAppends) {
@@ -56,7 +56,8 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
   }
 
   append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback, transaction: ProducedTransaction): void {
-    // A topic that rejects the batch must not become part of the transaction, whose marker it may reject, too.
+    // Skip verification if the topic rejects writes. It must not join the transaction, because it might reject the
+    // marker too.
     if (this.replica.settings.writeRefusal !== null) return this.appends.append(batch, acks, callback)
     const producer = { producerId: producerId(batch, 0), producerEpoch: producerEpoch(batch, 0) }
     const client = transaction.isSerial === true ? 'serial' : 'client'
@@ -94,7 +95,8 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
 
   end(marker: TransactionMarker, done: (error: ErrorCode) => void): void {
     const { deps, replica } = this
-    // A copy accepts no marker and needs none: the transaction has written to a deleted topic of this name.
+    // A topic that is being mirrored or restored accepts no markers and needs none: the transaction wrote to a deleted
+    // topic of the same name.
     const isCopy = replica.settings.writeRefusal !== null && replica.settings.closure === null
     if (isCopy && !replica.producers.hasOpenTransaction(marker.producerId)) return done(replica.leaderError())
     const error = this.markerError(marker)

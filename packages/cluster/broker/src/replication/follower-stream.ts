@@ -35,9 +35,9 @@ export type ToLeader = MessageOf<'follow' | 'unfollow' | 'ack'>
 export interface FollowerStreamDeps {
   readonly world: World
   readonly membership: Membership
-  /** The replicas of this broker that follow a leader. */
+  /** Returns this broker's replicas that follow the given leader. */
   followersOf(leaderId: number): readonly BrokerReplica[]
-  /** Has the stream flushed at the end of the turn. */
+  /** Schedules a flush of the stream for the end of the event loop turn. */
   schedule(stream: FollowerStream): void
 }
 
@@ -45,15 +45,15 @@ interface Session extends FollowedSession {
   readonly replica: BrokerReplica
 }
 
-/** A replica has views of a frame until it has released this many batches. */
+/** A replica that references a frame's memory until its `releasedCount` reaches `until`. */
 interface FrameHolder {
   readonly replicated: FollowerAppends
   readonly until: number
 }
 
 /**
- * Batches that wait for the disk are copied if they fill less than this part of their frame. The leader's window does
- * not count the rest of the frame, so they could otherwise keep all the traffic of other partitions in memory.
+ * Batches that wait for the disk are copied if they fill less than this fraction of their frame. Otherwise they would
+ * keep the whole frame in memory, which the leader's flow control does not account for.
  */
 const MIN_HELD_SHARE = 1 / 16
 
@@ -67,7 +67,7 @@ export class FollowerStream {
   private readonly log: Logger
   private readonly backoff: Backoff
   private stream: PeerStream | null = null
-  /** Numbers the connections: events of earlier ones may still arrive, and are ignored. */
+  /** Identifies the current connection, so that late events from earlier connections can be ignored. */
   private connection = 0
   private isOpen = false
   private blocked = false
@@ -90,7 +90,7 @@ export class FollowerStream {
     this.backoff = new Backoff(deps.world.random)
   }
 
-  /** Connects, unless there is a stream or an attempt. */
+  /** Connects, unless already connected or connecting. */
   connect(): void {
     if (this.ended || this.stream !== null) return
     this.timer?.cancel()
@@ -167,7 +167,7 @@ export class FollowerStream {
       },
       closed: (why, detail) => {
         if (!current()) return
-        // Failed attempts after that are logged at debug level.
+        // Log at info level only if the stream was open. Failed reconnects are logged at debug level.
         this.log[this.isOpen ? 'info' : 'debug']({ why, detail }, 'leader stream closed')
         if (this.isOpen && why === 'broken') this.deps.membership.failures.connectionLost(this.leaderId)
         this.lost()
@@ -217,7 +217,8 @@ export class FollowerStream {
     }
     for (const { session, highWatermark, logStart } of frame.progress)
       this.deliver({ kind: 'progress', session, highWatermark, logStart })
-    // A producer state and the pieces of a batch are kept for longer.
+    // Do not recycle a frame that may hold producer state or part of a split batch, because those stay referenced for
+    // longer.
     if (!isRecyclable(bytes) || frame.accepted.length > 0 || frame.append.some(({ more }) => more)) return
     this.stagedFrames.set(bytes, holders)
     this.wake()
@@ -342,7 +343,7 @@ function withCopiedBatches(append: Append): Append {
   return { ...append, batches: append.batches.map((part) => new Uint8Array(part)) }
 }
 
-/** Empties the map, and returns what it had. */
+/** Removes and returns all values of the map. */
 function takeValues<T>(map: Map<number, T>): readonly T[] {
   if (map.size === 0) return []
   const values = [...map.values()]

@@ -9,12 +9,15 @@ const NOTHING: LeaderFrame = { refused: [], diverging: [], accepted: [], append:
 
 type Append = TypeOf<typeof AppendMessage>
 
-/** The next frame for one follower. While the stream is blocked it gets no batches, and new progress messages replace old ones. */
+/**
+ * Builds the next frame for one follower. While the stream is blocked, no batches are added and new progress messages
+ * replace old ones.
+ */
 export class OutgoingFrame {
   private refused: LeaderFrame['refused'][number][] = []
   private diverging: LeaderFrame['diverging'][number][] = []
   private accepted: LeaderFrame['accepted'][number][] = []
-  /** Accepted sessions with a producer state. It can have megabytes, so each gets a frame of its own. */
+  /** The accepted sessions that carry producer state. That state can be megabytes, so each is sent in its own frame. */
   private readonly inheriting: LeaderFrame['accepted'][number][] = []
   private append: Append[] = []
   private readonly progress = new Map<number, MessageOf<'progress'>>()
@@ -31,7 +34,7 @@ export class OutgoingFrame {
     )
   }
 
-  /** How many bytes of batches still fit. A batch that is larger than a whole frame is added to one that has no batches. */
+  /** The room left for batches. An empty frame also accepts a batch that exceeds the frame size. */
   get remainingBytes(): number {
     return LIMITS.replicationFrameBytes - this.bytes
   }
@@ -74,7 +77,7 @@ export class OutgoingFrame {
   }
 }
 
-/** Gives each piece of an append that is too large a frame of its own. The order of the messages stays. */
+/** Splits an oversized append across several frames, preserving the order of the messages. */
 function* split(frame: LeaderFrame): Generator<LeaderFrame> {
   let next = frame
   let append: Append[] = []

@@ -25,14 +25,14 @@ export interface LeaderStreamDeps {
   readonly silentFollowers: SilentFollowers
   readonly membership: Membership
   readonly slots: ReplicaSlots
-  /** Has the stream flushed at the end of the turn. */
+  /** Schedules a flush of the stream for the end of the event loop turn. */
   schedule(stream: LeaderStream): void
   ended(stream: LeaderStream): void
 }
 
 /**
- * The leader's side of one follower's stream. What the follower gets is sent at the end of the turn, for all partitions together, in frames
- * with about 1 MiB of batches.
+ * The leader's side of the stream to one follower. Data for all partitions is sent together at the end of the event
+ * loop turn, in frames of about 1 MiB.
  */
 export class LeaderStream implements PeerHandler, SessionStream {
   readonly brokerId: number
@@ -40,7 +40,7 @@ export class LeaderStream implements PeerHandler, SessionStream {
   private readonly log: Logger
   private readonly deps: LeaderStreamDeps
   private readonly stream: PeerStream
-  /** The replica of every session that the follower has started, and the newest session of every replica. */
+  /** Maps each of the follower's sessions to its replica. The next field maps each replica to its newest session. */
   private readonly replicas = new Map<number, BrokerReplica>()
   private readonly newest = new Map<BrokerReplica, number>()
   private readonly sessions = new Map<number, SendSession>()
@@ -168,7 +168,10 @@ export class LeaderStream implements PeerHandler, SessionStream {
     this.deps.schedule(this)
   }
 
-  /** Sends all that may be sent now. The rest waits for an acknowledgement, a read, or until the stream is writable, and each of them calls `wake`. */
+  /**
+   * Sends everything that can be sent now. The rest waits for an acknowledgement, a log read or a writable stream, each
+   * of which calls `wake`.
+   */
   flush(): void {
     while (!this.blocked && !this.isClosed) {
       this.queue.fill(this.outgoing)
@@ -260,8 +263,8 @@ export class LeaderStream implements PeerHandler, SessionStream {
 }
 
 /**
- * The state of the producers below the log of a follower that starts empty, if records there are still readable from remote storage. As a
- * leader it would otherwise write a retried batch a second time.
+ * Returns the producer state for a follower that starts with an empty log while earlier records are in remote storage.
+ * Without it, the follower could write a retried batch twice after becoming leader.
  */
 function earlierProducers(replica: BrokerReplica, session: number): Uint8Array | null {
   const follower = replica.machine.followers.find((each) => each.session === session)

@@ -20,13 +20,13 @@ interface LeaderEntry {
   readonly stream: FollowerStream
   /** How many replicas follow this leader. */
   followers: number
-  /** The epoch and address of the leader that the stream was opened to. */
+  /** The leader's broker epoch and address at the time the stream was opened. */
   target: string
 }
 
 /**
- * The replication streams of this broker. Followers open them: there is one to each broker that leads partitions which this broker follows,
- * and one from each broker that follows partitions which this broker leads.
+ * This broker's replication streams, which are opened by the follower side. There is one outgoing stream per broker
+ * that we follow, and one incoming stream per broker that follows us.
  */
 export class ReplicationStreams {
   private readonly env: BrokerEnv
@@ -38,7 +38,7 @@ export class ReplicationStreams {
   private readonly silentFollowers: SilentFollowers
   private pendingToFollowers: LeaderStream[] = []
   private pendingToLeaders: FollowerStream[] = []
-  /** Some leader has no followers here any more. */
+  /** Whether a stream to some leader is no longer used by any local replica. */
   private hasUnused = false
 
   constructor(env: BrokerEnv, deps: ReplicationStreamsDeps) {
@@ -80,14 +80,14 @@ export class ReplicationStreams {
     this.silentFollowers.start()
   }
 
-  /** For metrics. */
+  /** The stream counts and in-flight bytes, for metrics. */
   get counts(): { readonly toLeaders: number; readonly ofFollowers: number; readonly inFlightBytes: number } {
     let inFlightBytes = 0
     for (const stream of this.followers.values()) inFlightBytes += stream.inFlightBytes
     return { toLeaders: this.leaders.size, ofFollowers: this.followers.size, inFlightBytes }
   }
 
-  /** A follower opens its stream. */
+  /** Accepts a stream from a follower. */
   accept(hello: Hello, lane: Lane, stream: PeerStream): Accepted | Refusal {
     const { world } = this.env
     const { membership } = this.deps
@@ -107,7 +107,7 @@ export class ReplicationStreams {
     return { hello: Hello.encode(own), handler: accepted }
   }
 
-  /** The replica may have another role or leader, or it is out of service. Opens and closes streams to leaders accordingly. */
+  /** Opens or closes streams to leaders after a replica changes its role or leader, or goes out of service. */
   roleChanged(replica: BrokerReplica): void {
     const leader = replica.machine.role === 'follower' && replica.outOfService === 0 ? replica.image.leader : -1
     const before = replica.followedLeader
@@ -153,7 +153,7 @@ export class ReplicationStreams {
     if (this.hasUnused) this.endUnused()
   }
 
-  /** Opens all streams again, because this broker has another epoch. */
+  /** Reopens all streams after this broker's epoch has changed. */
   restart(): void {
     for (const stream of this.followers.values()) stream.close('this broker registered again')
     for (const { stream } of this.leaders.values()) stream.reconnect('this broker registered again')
@@ -201,7 +201,8 @@ export class ReplicationStreams {
     const entry = this.leaders.get(leader)
     if (entry === undefined) return
     assert(entry.followers > 0, 'a stream is released more often than it was retained')
-    // An Unfollow removes a replica from the ISR. One that switches disks stays in it, and is back in the next epoch.
+    // Send no Unfollow for a replica that is switching disks, because that would remove it from the ISR. It resumes in
+    // the next leader epoch.
     const isSwitching = this.deps.slots.get(replica.topicId, replica.partition)?.move?.isSwitching === true
     if (isSwitching) entry.stream.drop(replica)
     else entry.stream.forget(replica)

@@ -10,7 +10,7 @@ export interface ReplicationThrottleDeps {
   readonly brokerId: number
 }
 
-/** How often a leader's share of a follower's rate is recalculated. */
+/** How often a leader recalculates its share of a follower's throttle rate. */
 const SHARE_VALID_US = 1_000_000
 
 interface Share {
@@ -19,14 +19,15 @@ interface Share {
 }
 
 /**
- * Limits the bandwidth of replicas that catch up, so that moving partitions doesn't slow down the others (KIP-73). Applies to the replicas
- * that a topic names in its settings, if the broker has a rate. Followers in the ISR are never throttled.
+ * Limits the bandwidth of replicas that are catching up, so that reassignments do not slow down other partitions
+ * (KIP-73). It applies to a topic's throttled replicas if the broker has a throttle rate. In-sync followers are never
+ * throttled.
  *
- * In Kafka a follower limits its own fetches. Here leaders push batches, so the leader enforces both rates: its own, and that of the
- * follower, which it knows from the metadata. Leaders that send to the same follower have equal shares of its rate.
+ * In Kafka, a follower limits its own fetches. Here leaders push batches, so the leader enforces both its own rate and
+ * the follower's. Leaders that send to the same follower share its rate equally.
  *
- * The moves of automatic balancing have a rate of their own, which follows from the moves in the metadata. So they neither change the
- * settings of an operator nor leave any behind.
+ * Automatic balancing uses a separate rate, derived from the moves in the metadata. It never touches an operator's
+ * throttle settings.
  */
 export class ReplicationThrottle {
   private readonly deps: ReplicationThrottleDeps
@@ -51,7 +52,8 @@ export class ReplicationThrottle {
   /** Counts bytes that were sent. Returns whether the session is throttled. */
   sent(session: SendSession, bytes: number): boolean {
     const buckets = this.bucketsFor(session)
-    // The senders change with every move. A new rate would forget the debt each time, so the bytes are weighted instead.
+    // Share the follower's rate by multiplying the bytes by the number of senders. Dividing the rate instead would
+    // reset the token bucket whenever a move starts or ends.
     const shared = buckets.length === 0 ? undefined : this.balancerFollowers.get(session.brokerId)
     for (const bucket of buckets)
       bucket.take(bucket === shared ? bytes * this.balancerSenders(session.brokerId) : bytes)
@@ -71,7 +73,10 @@ export class ReplicationThrottle {
     return buckets
   }
 
-  /** Only the new replica of a move is throttled, not an old one that catches up after a restart. */
+  /**
+   * Returns the token buckets for a balancer move. Only the new replica is throttled, not an existing one that is
+   * catching up after a restart.
+   */
   private balancerBuckets(replica: SendSession['replica'], follower: number): TokenBucket[] {
     const { image, clock } = this.deps
     const { moves, bytesPerSecond } = balancerState(image)
@@ -124,7 +129,7 @@ export class ReplicationThrottle {
     return leaders.size
   }
 
-  /** In bytes per second. As in Kafka these settings are dynamic only: the file can't have them. */
+  /** Returns a broker's throttle rate in bytes per second. As in Kafka, it can only be set dynamically. */
   private throttleRate(side: 'leader' | 'follower', broker: number): number {
     const { image } = this.deps
     const name = `${side}.replication.throttled.rate`
@@ -135,12 +140,15 @@ export class ReplicationThrottle {
   }
 }
 
-/** Not frozen: V8 does not optimize loops over frozen arrays, and every append passes two. */
+/** Deliberately not frozen: V8 does not optimize loops over frozen arrays, and every append runs two such loops. */
 const NONE: readonly TokenBucket[] = []
-/** With a rate near 0 the session retries after this time. */
+/** Caps the throttle delay, so that a session still retries when the rate is near zero. */
 const MAX_WAIT_US = 1_000_000
 
-/** A token bucket with the bytes of one second. A batch of any size may be sent while the bucket isn't empty; the next one waits until the debt is paid. */
+/**
+ * A token bucket that holds one second's worth of bytes. A batch of any size may be sent while tokens remain, and the
+ * next batch waits until the debt is repaid.
+ */
 export class TokenBucket {
   private readonly clock: Clock
   private bytesPerSecond = Number.POSITIVE_INFINITY

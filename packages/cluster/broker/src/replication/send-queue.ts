@@ -5,29 +5,35 @@ import type { LogDirectory } from '../directories/log-directory.ts'
 import type { BrokerCounters } from '../metrics.ts'
 import type { SendSession } from './send-session.ts'
 
-/** Replicas that catch up use at most half of the window, so that the others stay in sync. */
+/** Catch-up traffic may use at most half of the flow control window, so that in-sync replicas do not fall behind. */
 const catchUpWindowBytes = (): number => LIMITS.replicationWindowBytes / 2
-/** What a partition may send before the next one does. A frame with more batches is not small: the next one follows at once. */
+/**
+ * The bytes that one partition may send before the next partition's turn. A frame above this size is also exempt from
+ * lingering.
+ */
 const partitionShareBytes = (): number => Math.floor(LIMITS.replicationFrameBytes / 4)
-/** Reads in progress are limited for each log directory, so that a disk that hangs does not stop the reads of others. */
+/**
+ * The limit on concurrent reads. It applies per log directory, so that a hung disk does not block reads from other
+ * disks.
+ */
 const maxReads = (): number => catchUpWindowBytes() / partitionShareBytes()
-/** The two windows in production. */
+/** The production sizes of the total and catch-up flow control windows. */
 export const WINDOW_BYTES: number = LIMITS.replicationWindowBytes
 export const CATCH_UP_WINDOW_BYTES: number = catchUpWindowBytes()
 /**
- * A session whose batches are all acknowledged may send once more while a window is exceeded by less than this factor. So partitions on a disk of the
- * follower that hangs cannot monopolize the stream.
+ * A session with nothing in flight may exceed the flow control window by up to this factor. This keeps partitions on a
+ * follower's hung disk from blocking the whole stream.
  */
 const RESERVE_FACTOR = 1.5
-/** After this many frames without room for replicas that catch up, they come first, or a busy link would starve them. */
+/** Catch-up batches get priority after being left out of this many frames, so that a busy link cannot starve them. */
 const MAX_SKIPPED_FRAMES = 3
 const READ_RETRY_US = 1_000_000
 /**
- * After a small frame, new batches wait until the follower has acknowledged it, for this time at most. They then share one frame: many small
- * frames are expensive in CPU time. The follower writes one group of batches after the other, so the batches would wait there instead.
+ * After a small frame, new batches wait up to this long for its acknowledgement, and then share one frame. This saves
+ * CPU time and adds no latency, because they would otherwise wait for the follower's previous write.
  */
 const LINGER_US = 1_000
-/** The maximum delay of a throttled session, because its rate may change in between. */
+/** A throttled session is rechecked at least this often, because its rate may change. */
 const MAX_THROTTLE_US = 100_000
 
 /** Limits the rate of replication. */
@@ -44,7 +50,7 @@ export interface SendQueueDeps {
   readonly timers: Timers
   readonly log: Logger
   readonly counters: BrokerCounters
-  /** Has `fill` called at the end of the turn. */
+  /** Schedules `fill` for the end of the event loop turn. */
   wake(): void
   /** The records that the session needs next were deleted. */
   belowLogStart(session: SendSession): void
@@ -63,16 +69,17 @@ export class SendQueue {
   private readonly reads = new Map<LogDirectory, number>()
   private inFlight = 0
   private catchUpInFlight = 0
-  /** The consecutive frames in which recent batches left no room for those of `catchUps`. */
+  /** The number of consecutive frames that had no room for catch-up batches. */
   private skippedFrames = 0
-  /** When the last frame with recent batches was sent, and how many bytes of them it had. */
+  /** The send time of the last frame with newly appended batches, and the size of those batches. */
   private sentUs = -LINGER_US
   private sentBytes = 0
   private lingerTimer: Timer | null = null
 
   constructor(deps: SendQueueDeps) {
     this.deps = deps
-    // Buffers are held by the reads in flight when the window filled up, and by those in flight when its reserve did.
+    // Allow for two sets of read buffers: the reads in flight when the window filled up, and those in flight when its
+    // reserve filled up.
     trackRetained('the send queue', () => {
       const views = this.catchUps.flatMap(({ slice }) => slice?.parts ?? [])
       return { views, limitBytes: catchUpWindowBytes(), spareBuffers: 2 * this.reads.size * Math.ceil(maxReads()) }
@@ -83,7 +90,7 @@ export class SendQueue {
     return this.inFlight
   }
 
-  /** The session's log has more to send. */
+  /** Queues a session whose log has more records to send. */
   add(session: SendSession): void {
     if (session.queued || session.reading || session.slice !== null || session.ended) return
     session.queued = true
@@ -137,7 +144,7 @@ export class SendQueue {
     return true
   }
 
-  /** Returns whether the frame is full. */
+  /** Adds newly appended batches from the tail cache. Returns whether the frame is full. */
   private fillTails(frame: OutgoingFrame): boolean {
     const { tails } = this
     for (let at = 0; at < tails.length && this.inFlight < LIMITS.replicationWindowBytes * RESERVE_FACTOR;) {
@@ -153,7 +160,7 @@ export class SendQueue {
     if (this.tails.length > 0 || this.catchUps.length > 0) this.deps.wake()
   }
 
-  /** Returns false if the frame is full. A session with more to send goes to the end of the queue. */
+  /** Adds one session's cached batches, and requeues the session if it has more. Returns false if the frame is full. */
   private fillTail(session: SendSession, frame: OutgoingFrame): boolean {
     if (session.ended || this.throttle(session)) return true
     const { log, machine } = session.replica
@@ -202,7 +209,7 @@ export class SendQueue {
     return this.reads.get(replica.directory) ?? 0
   }
 
-  /** Returns whether the session has to wait. Then it is queued again later. */
+  /** Returns true if the session is throttled, in which case a timer requeues it later. */
   private throttle(session: SendSession): boolean {
     const waitUs = this.deps.throttle.waitUs(session)
     if (waitUs === 0) return false
@@ -219,7 +226,10 @@ export class SendQueue {
     return true
   }
 
-  /** Returns what the log can read at once. Otherwise returns null, and the session is queued again when the read is done. */
+  /**
+   * Returns the next batches if they can be read synchronously. Otherwise returns null, and requeues the session when
+   * the read completes.
+   */
   private read(session: SendSession): LogSlice | null {
     const { log, directory } = session.replica
     if (session.next >= log.endOffset || session.pausedUntilUs > this.deps.clock.monotonicUs()) return null
@@ -228,13 +238,14 @@ export class SendQueue {
       return null
     }
     session.reading = true
-    // Checks the CRC: a follower would reject damaged batches forever.
+    // Verify the CRC here, because the follower would reject a corrupt batch again and again.
     const slice = log.readVerified(session.next, partitionShareBytes(), log.endOffset, (error, late) => {
       session.reading = false
       this.reads.set(directory, this.countReads(session) - 1)
       this.wakeIfWaiting()
       if (session.ended) return
-      // In a tiered log this is routine. During a pause the log start would move further away.
+      // Falling below the log start is routine for a tiered log. Do not back off, or the log start would move further
+      // ahead.
       if (session.next < log.logStart) this.deps.belowLogStart(session)
       else if (error !== null || late.bytes === 0) this.pause(session, error)
       else this.readCompleted(session, late)

@@ -9,14 +9,14 @@ interface Sent {
 
 /** The stream that a session belongs to. */
 export interface SessionStream {
-  /** The log has more to send. */
+  /** Signals that the session's log has more records to send. */
   wakeSession(session: SendSession): void
   closeSession(session: SendSession): void
 }
 
 /**
- * What one follower of one partition was sent, and gets next. The position only moves forward, so nothing is skipped or sent twice when
- * the follower has caught up and gets new records from memory instead of old ones from disk.
+ * The leader's send position for one follower of one partition. It only moves forward, so nothing is skipped or
+ * repeated when the follower catches up and switches from disk reads to the tail cache.
  */
 export class SendSession implements FollowerSender {
   readonly replica: BrokerReplica
@@ -28,7 +28,7 @@ export class SendSession implements FollowerSender {
   next: number
   /** The session is in a queue of its stream. */
   queued = false
-  /** Records are being read from the log. When they are read, they are in `slice` until they are sent. */
+  /** Whether a log read is in progress. Its result is kept in `slice` until it is sent. */
   reading = false
   slice: LogSlice | null = null
   /** After a failed read nothing is read before this time. */
@@ -65,7 +65,7 @@ export class SendSession implements FollowerSender {
     this.sent.push({ endOffset, bytes, catchUp })
   }
 
-  /** Whether the follower's last ack was the same. An idle follower resends it from time to time. */
+  /** Whether this ack repeats the previous one, as an idle follower's periodic acks do. */
   isRepeated(durableEnd: number, logStart: number): boolean {
     const isSame = durableEnd === this.ackedEnd && logStart === this.ackedLogStart
     this.ackedEnd = durableEnd

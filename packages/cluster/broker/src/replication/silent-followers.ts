@@ -12,14 +12,15 @@ export interface SilentFollowersDeps {
 }
 
 /**
- * Takes a follower out of all ISRs of this leader when writes have waited for it for a session timeout, and it has sent nothing. The controller does not
- * fence it if only the two brokers are partitioned from each other. `replica.lag.time.max.ms` is for followers that respond, but are slow.
+ * Removes a follower from all of this leader's ISRs if it stays silent for a session timeout while writes wait for it.
+ * This covers a network partition between just the two brokers, which the controller cannot see. Slow but responsive
+ * followers are handled by `replica.lag.time.max.ms`.
  *
- * Time is counted in ticks, so a late tick, after a pause of this process, counts once.
+ * Time is counted in ticks, so that a pause of this process counts as a single tick.
  */
 export class SilentFollowers {
   private readonly deps: SilentFollowersDeps
-  /** For how many ticks writes have waited for a silent follower, by its id. */
+  /** The number of ticks that writes have waited for each silent follower, keyed by broker ID. */
   private ticks = new Map<number, number>()
   private timer: Timer | null = null
 
@@ -50,7 +51,7 @@ export class SilentFollowers {
     }
   }
 
-  /** The in-sync followers that have not acknowledged records which wait for the high watermark. */
+  /** Returns the in-sync followers that are holding back a high watermark. */
   private awaited(): ReadonlySet<number> {
     const { slots, config } = this.deps
     const awaited = new Set<number>()

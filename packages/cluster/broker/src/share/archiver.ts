@@ -8,8 +8,8 @@ const FAILED =
   'dead letters of a share group could not be written: retrying; their records count toward share.partition.max.record.locks until then'
 
 /**
- * Writes dead letters in rounds (KIP-1191): commit the state "archiving", write the dead letters, archive the records. So a record with a dead
- * letter is never delivered again, and a new leader completes what this one began.
+ * Writes dead letters in three steps (KIP-1191): commit the "archiving" state, write the dead letters, then archive the
+ * records. A dead-lettered record is therefore never redelivered, and a new leader can finish the work.
  */
 export class Archiver {
   private readonly leadership: Leadership
@@ -27,7 +27,7 @@ export class Archiver {
     this.backoff = new Backoff(leadership.deps.world.random)
   }
 
-  /** Begins a round, if one is needed. */
+  /** Starts writing dead letters if any records are waiting. */
   update(): void {
     const { machine } = this.owner
     if (this.isBusy || machine.counts.archiving === 0) return

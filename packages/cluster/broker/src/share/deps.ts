@@ -14,7 +14,7 @@ export interface ShareCounters extends DeliveryCounters {
   failedStateWrites: number
 }
 
-/** What all share partitions of a broker share. */
+/** The dependencies common to all share partitions of a broker. */
 export interface ShareDeps {
   readonly world: Pick<World, 'clock' | 'timers' | 'random' | 'stepped'>
   readonly log: RateLimitedLog
@@ -24,22 +24,25 @@ export interface ShareDeps {
   readonly deadLetters: ShareDeadLetters
   readonly budget: SliceBudget
   readonly counters: ShareCounters
-  /** Returns the same object until the metadata changes. */
+  /** Returns a group's settings. The same object is returned until the metadata changes. */
   settingsFor(groupId: string): ShareSettings
 }
 
-/** A share partition while this broker leads it without interruption. */
+/** One uninterrupted period in which this broker leads a share partition. */
 export interface Leadership {
   readonly deps: ShareDeps
   readonly key: SharePartitionKey
   readonly replica: Replica
-  /** Only `followEpoch` changes it. */
+  /** The current leader epoch. Only `followEpoch` may change it. */
   leaderEpoch: number
 }
 
 /**
- * Continues a leadership, and with it the locks, in a leader epoch that began without an election, as when a follower is removed. Only the very next epoch
- * qualifies: after a gap, another broker may have led and changed the state. An unclean election of the same broker may have truncated its log.
+ * Carries a leadership and its locks over to a leader epoch that began without an election, as when a follower is
+ * removed.
+ *
+ * Only the very next epoch qualifies, because after a gap another broker may have led and changed the state. An unclean
+ * election does not qualify, because it may have truncated the log.
  */
 export function followEpoch(leadership: Leadership): void {
   const { deps, key, replica, leaderEpoch } = leadership
@@ -53,7 +56,7 @@ export function followEpoch(leadership: Leadership): void {
   if (replica.earliestOffset(leaderEpoch + 1).error === ErrorCode.NONE) leadership.leaderEpoch++
 }
 
-/** Names the share partition in the log. */
+/** Returns the fields that identify a share partition in log messages. */
 export function logFields({ key, replica }: Leadership): { group: string; topic: string; partition: number } {
   return { group: key.groupId, topic: replica.topic, partition: key.partition }
 }

@@ -10,12 +10,12 @@ import { StateWriter, type WriterOwner } from './state-writer.ts'
 import type { Acknowledgement, Acquired, AcquiredRange, AcquireLimits } from './types.ts'
 
 /**
- * A leader delivers records for this long after a successful write began, and its successor waits longer than that after it has read the state.
- * So a leader that was replaced without knowing it does not deliver what members have finished at its successor.
+ * A leader may deliver records for this long after starting a state write that succeeded. A new leader waits out this
+ * lease after reading the state, so a stale leader never redelivers records that were finished under its successor.
  */
 const LEASE_US = 250_000
 const HANDOVER_US = 300_000
-/** An acknowledgement waits this long for a state coordinator that is away. */
+/** How long an acknowledgement waits for an unavailable share coordinator. */
 const ACKNOWLEDGE_TIMEOUT_US = 5_000_000
 const DISCARDED =
   'records have reached share.delivery.count.limit and are not delivered again: set errors.deadletterqueue.topic.name for the group to keep such records'
@@ -30,12 +30,12 @@ export interface Fetch {
 }
 
 export interface DispatcherOwner {
-  /** Records may have become available, or the dispatcher idle. */
+  /** Called when records may have become available, or the dispatcher may have become idle. */
   changed(): void
   fenced(error: ErrorCode): void
 }
 
-/** Runs the state machine of a share partition from the time its state was read until the leader or the state epoch changes. */
+/** Runs a share partition's state machine, from loading its state until the leader or the state epoch changes. */
 export class Dispatcher implements WriterOwner {
   readonly machine: DeliveryMachine
   readonly writer: StateWriter
@@ -44,7 +44,7 @@ export class Dispatcher implements WriterOwner {
   private readonly archiver: Archiver
   private readonly locks: LockTimer
   private readonly slices: LogSlices
-  /** The first one may wait for the disk. */
+  /** The pending fetches, in order. The first may be waiting for a disk read. */
   private readonly fetches: Fetch[] = []
   private settings: ShareSettings
   private handover: Timer | null = null
@@ -77,7 +77,7 @@ export class Dispatcher implements WriterOwner {
     return this.handover === null && !this.writer.isFailing && this.machine.nextOffset < this.readableEnd
   }
 
-  /** Whether nothing would be lost or left undone without this object. */
+  /** Whether the dispatcher has no unsaved state or pending work, and so can be dropped. */
   get isIdle(): boolean {
     return this.writer.isIdle && this.machine.counts.archiving === 0
   }
@@ -112,14 +112,14 @@ export class Dispatcher implements WriterOwner {
     this.writer.commit(0, (error) => (error === ErrorCode.NONE ? this.enqueue(fetch) : fetch.done(NOTHING)))
   }
 
-  /** Applies the acknowledgements, or returns why not. `committed` is called only if they were applied. */
+  /** Applies the acknowledgements, or returns an error. `committed` is called only if they were applied. */
   acknowledge(member: string, list: readonly Acknowledgement[], committed: (error: ErrorCode) => void): ErrorCode {
     const { machine } = this
     const { revision } = machine
     const error = machine.acknowledge(member, list, this.locks.nowMs)
     if (error !== ErrorCode.NONE) return error
     this.changed()
-    // Renewals are not stored.
+    // Lock renewals are not persisted, so there may be nothing to commit.
     if (machine.revision === revision) committed(ErrorCode.NONE)
     else this.awaitCommit(committed)
     return ErrorCode.NONE
@@ -154,7 +154,10 @@ export class Dispatcher implements WriterOwner {
     this.owner.fenced(error)
   }
 
-  /** All locks are void. Acknowledgements that are not being written fail with `error`. */
+  /**
+   * Stops the dispatcher and invalidates all locks. Acknowledgements that are not already being written fail with
+   * `error`.
+   */
   end(error: ErrorCode): void {
     this.isEnded = true
     this.handover?.cancel()
@@ -189,7 +192,10 @@ export class Dispatcher implements WriterOwner {
     this.serve()
   }
 
-  /** Serves the fetches in order. Callbacks may add more, and a read may end at once. */
+  /**
+   * Serves the fetches in order. It guards against reentry, because callbacks may add fetches and reads may complete
+   * synchronously.
+   */
   private serve(): void {
     if (this.isServing) return
     this.isServing = true
@@ -205,7 +211,8 @@ export class Dispatcher implements WriterOwner {
     const from = this.machine.nextOffset
     this.isReading = true
     this.slices.read(this.machine, this.settings.isolation, (error) => {
-      // A read also fails when retention deletes its records, or the replica goes out of service.
+      // Refresh before reporting an error. The read may have failed only because retention deleted the records or the
+      // replica went out of service.
       const isValid = !this.isEnded && this.refresh() === ErrorCode.NONE
       if (isValid && error !== ErrorCode.NONE && this.machine.nextOffset === from)
         for (const { done } of this.fetches.splice(0)) done({ ...NOTHING, error })
@@ -216,7 +223,10 @@ export class Dispatcher implements WriterOwner {
     })
   }
 
-  /** Responds to the first fetch. After a read that is from its offset on, also if a lower record was released meanwhile. */
+  /**
+   * Responds to the oldest fetch. After a log read, delivery starts at the offset that was read, even if an earlier
+   * record was released meanwhile.
+   */
   private deliver(from = this.machine.nextOffset): void {
     const { machine, slices } = this
     const fetch = this.fetches.shift()

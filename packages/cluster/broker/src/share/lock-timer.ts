@@ -3,7 +3,10 @@ import type { WriterOwner } from './state-writer.ts'
 
 /** A timer that is this late shows that the process was paused. */
 const PAUSE_MS = 250
-/** After a pause, acknowledgements and renewals that were sent in time get this long to be read. */
+/**
+ * After a process pause, lock expiry waits this long, so that acknowledgements and renewals that were sent in time can
+ * still be processed.
+ */
 const GRACE_MS = 1000
 
 interface LockOwner extends Pick<WriterOwner, 'machine' | 'changed'> {
@@ -27,7 +30,7 @@ export class LockTimer {
     return Math.floor(this.world.clock.monotonicUs() / 1000)
   }
 
-  /** Call this when a lock may have begun. */
+  /** Updates the timer. Call it whenever a lock may have been acquired. */
   update(): void {
     const { dueMs } = this.owner.machine
     if (dueMs >= this.atMs) return

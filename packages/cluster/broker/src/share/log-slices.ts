@@ -12,14 +12,14 @@ import type { DeliveryMachine, LogBatch } from '@millrace/share'
 import type { AbortedRange } from '@millrace/tiering'
 import type { Replica, ReplicaSlice } from '../types.ts'
 
-/** The memory of a `SliceBatch`. */
+/** The estimated memory size of one `SliceBatch` object. */
 const BATCH_OBJECT_BYTES = 64
 
 export interface SliceBatch extends LogBatch {
   readonly position: number
 }
 
-/** The result of one read. Nothing changes its bytes, so responses can refer to them. */
+/** The result of one log read. Its bytes are immutable, so responses can reference them without copying. */
 export interface Slice {
   readonly from: number
   readonly nextOffset: number
@@ -49,16 +49,16 @@ export class SliceBudget {
 }
 
 /**
- * The parts of the log that a share partition is delivering: one with new records, and one with records that are delivered again. So all
- * readers share one read, and a released record does not displace what was read ahead.
+ * Caches the parts of the log that a share partition is delivering, so that all readers share one read. New records and
+ * redeliveries have separate slices, so a redelivery does not evict the read-ahead.
  */
 export class LogSlices {
   private readonly replica: Replica
   private readonly budget: SliceBudget
   private readonly slices = new Map<Kind, Slice>()
-  /** Rises when the slices become invalid, and with them a read in progress. */
+  /** Incremented when the slices are invalidated, so that a read in progress is discarded too. */
   private generation = 0
-  /** The revision of the replica at which a read found that its records are being downloaded. */
+  /** The replica's revision when a read found that its records were still being downloaded. */
   private pendingRevision: number | null = null
 
   constructor(replica: Replica, budget: SliceBudget) {
@@ -66,7 +66,9 @@ export class LogSlices {
     this.budget = budget
   }
 
-  /** Whether another read is of no use before the replica notifies its watchers. */
+  /**
+   * Whether the records are still being downloaded. Reading again is pointless until the replica notifies its watchers.
+   */
   get isPending(): boolean {
     return this.pendingRevision !== null && this.pendingRevision === this.replica.revision
   }
@@ -76,7 +78,7 @@ export class LogSlices {
     return undefined
   }
 
-  /** Reads at the machine's next offset. Calls `done` once, possibly at once. */
+  /** Reads from the state machine's next offset. Calls `done` once, possibly synchronously. */
   read(machine: DeliveryMachine, isolation: 0 | 1, done: (error: ErrorCode) => void): void {
     const { generation } = this
     const { revision } = this.replica
@@ -135,7 +137,7 @@ export class LogSlices {
   }
 }
 
-/** The bytes of some batches of the slice; without a copy if they are adjacent. */
+/** Returns the bytes of the given batches, without copying if they are adjacent. */
 export function bytesOf({ bytes }: Slice, batches: readonly SliceBatch[]): Uint8Array {
   const parts: Uint8Array[] = []
   let start = batches[0]?.position ?? 0

@@ -3,14 +3,17 @@ import { type Dispatcher, NOTHING } from './dispatcher.ts'
 import type { SharePartition, WaitingReader } from './share-partition.ts'
 import type { Acknowledgement, Acquired, AcquiredRange, AcquireLimits, ShareReader } from './types.ts'
 
-/** The use of one share partition by one share session. */
+/** One share session's handle on one share partition. */
 export class Reader implements ShareReader, WaitingReader {
   readonly memberId: string
   readonly ready: () => void
   pendingError: ErrorCode = ErrorCode.NONE
   isClosed = false
   private readonly partition: SharePartition
-  /** The dispatcher that was in memory when this reader was opened, until a write has shown that its state was not reset or deleted. */
+  /**
+   * The dispatcher that was already loaded when this reader opened. The reader may not use it until a write confirms
+   * that its state has not been reset or deleted.
+   */
   private unchecked: Dispatcher | null
   /** Acknowledgements that were applied, but not committed in time. */
   private timedOutAck: { readonly dispatcher: Dispatcher; readonly text: string } | null = null
@@ -51,7 +54,8 @@ export class Reader implements ShareReader, WaitingReader {
     }
     const error = dispatcher.acknowledge(this.memberId, acknowledgements, committed)
     if (error === ErrorCode.NONE) return
-    // Clients retry after a timeout. They must not be told that an acknowledgement has failed which is about to be committed.
+    // A client's retry after a timeout waits for the original commit. Reporting a failure would be wrong, because the
+    // acknowledgement may be about to commit.
     const isRetry =
       this.timedOutAck?.dispatcher === dispatcher && this.timedOutAck.text === JSON.stringify(acknowledgements)
     if (isRetry) dispatcher.awaitCommit(done)
@@ -82,7 +86,8 @@ export class Reader implements ShareReader, WaitingReader {
 
   private check(): void {
     this.unchecked?.writer.commit(0, (error) => {
-      // While writes fail nobody acquires, and the write that ends this is a check, too.
+      // A timeout also ends the check: no records are acquired while writes are failing, and the next successful write
+      // verifies the state anyway.
       if (error === ErrorCode.NONE || error === ErrorCode.REQUEST_TIMED_OUT) this.unchecked = null
     })
   }

@@ -7,7 +7,10 @@ import type { SharePartitionKey } from './types.ts'
 
 const NOT_LOADED = 'the state of a share partition could not be read: retrying, and delivering no records until then'
 
-/** Load errors that are returned to clients, because new metadata may help them. After all others they just wait. */
+/**
+ * The load errors that are returned to clients, because refreshing their metadata may help. After any other error,
+ * clients just wait.
+ */
 const REPORTED_ERRORS: ReadonlyMap<ErrorCode, ErrorCode> = new Map([
   [ErrorCode.FENCED_LEADER_EPOCH, ErrorCode.NOT_LEADER_OR_FOLLOWER],
   [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION],
@@ -21,8 +24,8 @@ export interface WaitingReader {
 }
 
 /**
- * A share partition that has readers on this broker. It loads the state when this broker leads, drops it when that ends, and wakes the readers.
- * The readers outlive all that.
+ * A share partition with readers on this broker. It loads the state when this broker becomes leader, drops it when
+ * leadership ends, and wakes the readers. Readers stay open across these changes.
  */
 export class SharePartition {
   /** Null unless the state is loaded. */
@@ -30,7 +33,7 @@ export class SharePartition {
   private readonly deps: ShareDeps
   readonly key: SharePartitionKey
   private readonly forget: () => void
-  /** In the order of their turns. */
+  /** The readers, in the order in which they will be served. */
   private readonly readers = new Set<WaitingReader>()
   private readonly backoff: Backoff
   private leadership: Leadership | null = null
@@ -56,12 +59,14 @@ export class SharePartition {
     this.changed()
   }
 
-  /** The reader has had its turn. */
+  /** Moves a reader that has just been served to the back of the queue. */
   moveToEnd(reader: WaitingReader): void {
     if (this.readers.delete(reader)) this.readers.add(reader)
   }
 
-  /** Catches up with the replica. Returns why this broker cannot serve the partition, or NONE. */
+  /**
+   * Syncs with the replica's current state. Returns an error if this broker cannot serve the partition, or else NONE.
+   */
   refresh(): ErrorCode {
     if (this.isStopped) return ErrorCode.NOT_LEADER_OR_FOLLOWER
     const { leadership, dispatcher } = this
@@ -80,7 +85,7 @@ export class SharePartition {
     this.deps.world.timers.endOfTurn(this.wake)
   }
 
-  /** The state was reset or deleted, or a later leader has read it. */
+  /** Called when the stored state was reset or deleted, or a newer leader has read it. */
   fenced(error: ErrorCode): void {
     this.unload(error)
   }
@@ -98,7 +103,7 @@ export class SharePartition {
     const { error } = replica.earliestOffset(leaderEpoch)
     if (error === ErrorCode.KAFKA_STORAGE_ERROR) return error
     if (error !== ErrorCode.NONE) return ErrorCode.NOT_LEADER_OR_FOLLOWER
-    // A callback of `unload` may have got here first.
+    // A callback run by `unload` may already have started a new leadership.
     if (this.leadership !== null || this.readers.size === 0) return error
     this.leadership = { deps, key, replica, leaderEpoch }
     this.unwatch = replica.watch(this.wake)
@@ -141,7 +146,7 @@ export class SharePartition {
     const hasFailed = this.refresh() !== ErrorCode.NONE
     if (this.readers.size === 0) return this.dropIfIdle()
     if (!hasFailed && this.dispatcher?.hasRecords === false) return
-    // A copy, because a reader that acquires moves to the end.
+    // Iterate over a copy, because a reader that acquires records moves to the end of the set.
     for (const reader of Array.from(this.readers))
       if (hasFailed || reader.pendingError !== ErrorCode.NONE || this.dispatcher?.hasRecords === true) reader.ready()
   }

@@ -20,11 +20,11 @@ export interface SharePartitionsDeps extends Pick<ShareDeps, 'replicas' | 'state
 
 /** The share partitions of a broker, for metrics. */
 export interface ShareStatus {
-  /** Those whose state is in memory. */
+  /** The number of share partitions whose state is loaded. */
   readonly partitions: number
-  /** Records that members hold. */
+  /** The number of records that members have locked. */
   readonly lockedRecords: number
-  /** Records that wait for their dead letters. */
+  /** The number of records that are waiting for their dead letters to be written. */
   readonly archivingRecords: number
   readonly counters: Readonly<ShareCounters>
 }
@@ -34,7 +34,7 @@ export class LeaderSharePartitions implements SharePartitions {
   private readonly deps: SharePartitionsDeps
   private readonly partitionDeps: ShareDeps
   private readonly partitions = new Map<string, SharePartition>()
-  /** By the overrides of a group, for the metadata at `parsedIndex`. */
+  /** Caches parsed settings, keyed by a group's overrides. It is valid for the metadata at `parsedIndex`. */
   private readonly parsed = new Map<Properties, ShareSettings>()
   private parsedIndex = -1
   private isStopped = false

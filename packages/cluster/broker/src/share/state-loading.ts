@@ -14,10 +14,16 @@ type Loaded = (error: ErrorCode, state: LoadedState | null) => void
 
 type Summary = Omit<ShareState, 'batches'> & { readonly leaderEpoch: number }
 
-/** Reads the state of a share partition and fits it to the log. The result has to be written before a record is delivered. */
+/**
+ * Reads a share partition's state and reconciles it with the log. The result must be persisted before any record is
+ * delivered.
+ */
 export class StateLoader {
   private readonly leadership: Leadership
-  /** Identifies which leader wrote the state. A read replaces that, even one that seems to fail, so this is kept for all attempts. */
+  /**
+   * The summary that shows which leader epoch wrote the state. It is kept across attempts, because a full read
+   * overwrites that epoch even if it appears to fail.
+   */
   private summary: Summary | null = null
 
   constructor(leadership: Leadership) {
@@ -48,8 +54,8 @@ export class StateLoader {
 }
 
 /**
- * After an unclean election the state can describe records that the log has lost, and new records may have their offsets by now. The leader
- * that wrote the state knew no record of a later epoch, so the state is valid only up to the end of its epoch.
+ * Truncates the state to the end of the leader epoch that wrote it. After an unclean election, it may describe lost
+ * records whose offsets have been reused. Its writer cannot have known any record of a later epoch.
  */
 function fitToLog(leadership: Leadership, stored: { state: ShareState; writerEpoch: number }, done: Loaded): void {
   const { deps, replica, leaderEpoch } = leadership
@@ -68,9 +74,9 @@ function resolveStart({ deps, key, replica, leaderEpoch }: Leadership, state: Sh
   const { autoOffsetReset, isolation } = deps.settingsFor(key.groupId)
   const startAt = ({ error, offset }: { error: ErrorCode; offset: number }): void =>
     done(error, error === ErrorCode.NONE ? { ...state, startOffset: offset, hasPredecessor: false } : null)
-  // A retry can be delivered before any worker has fetched from its topic.
+  // Always read a retry topic from the start, because a retry can arrive before any worker has fetched from it.
   if (autoOffsetReset === 'earliest' || isRetryTopic(replica.topic)) return startAt(replica.earliestOffset(leaderEpoch))
-  // Taken before the search, so that a record that arrives during it is not skipped.
+  // Read the latest offset before the search, so that a record that arrives during the search is not skipped.
   const latest = replica.latestOffset(leaderEpoch, isolation)
   if (autoOffsetReset === 'latest') return startAt(latest)
   const timestamp = Math.max(0, deps.world.clock.wallMs() - autoOffsetReset.byDurationMs)

@@ -5,7 +5,7 @@ import { logFields, type Leadership } from './deps.ts'
 
 const FAILED = 'the state of a share partition could not be written: retrying, and delivering no records until then'
 
-/** Errors after which no write of this state can succeed, and what they mean for a member whose acknowledgement was in it. */
+/** Maps each fatal state write error to the error for members whose acknowledgements were in that write. */
 const FINAL_ERRORS: ReadonlyMap<ErrorCode, ErrorCode> = new Map([
   [ErrorCode.FENCED_LEADER_EPOCH, ErrorCode.NOT_LEADER_OR_FOLLOWER],
   [ErrorCode.FENCED_STATE_EPOCH, ErrorCode.INVALID_RECORD_STATE],
@@ -26,8 +26,10 @@ export interface WriterOwner {
 }
 
 /**
- * Stores the machine's state, one snapshot at a time. What changes during a write goes into the next one. A change is never undone: a failed
- * write may have been committed, so it is repeated with the current state until it succeeds or is fenced.
+ * Persists the state machine's state, one snapshot at a time. Changes made during a write go into the next snapshot.
+ *
+ * Changes are never rolled back, because a failed write may still have been committed. The write is retried with the
+ * current state until it succeeds or is fenced.
  */
 export class StateWriter {
   /** When the last successful write began. No later leader had read the state at that time. */
@@ -37,7 +39,7 @@ export class StateWriter {
   private readonly owner: WriterOwner
   private readonly stateEpoch: number
   private readonly backoff: Backoff
-  /** Those who need a write that has not begun. */
+  /** The callers that are waiting for the next write. */
   private waiters: Waiter[] = []
   private storedRevision = -1
   /** A write is scheduled, in flight, or waits for its retry. */
@@ -64,14 +66,17 @@ export class StateWriter {
     this.leadership.deps.world.timers.endOfTurn(this.write)
   }
 
-  /** Calls `done` when a write that begins after this call is committed, or with REQUEST_TIMED_OUT when one fails after `timeoutUs`. */
+  /**
+   * Calls `done` once the next write is committed. If writes are still failing after `timeoutUs`, calls it with
+   * REQUEST_TIMED_OUT.
+   */
   commit(timeoutUs: number, done: (error: ErrorCode) => void): void {
     if (this.ended !== ErrorCode.NONE) return done(this.ended)
     this.waiters.push({ untilUs: this.leadership.deps.world.clock.monotonicUs() + timeoutUs, done })
     this.update()
   }
 
-  /** Begins no more writes. Those who wait for the write in flight still learn whether it succeeds. */
+  /** Stops writing. Callers that are waiting for the in-flight write still receive its result. */
   end(error: ErrorCode): void {
     this.ended = error
     this.retry?.cancel()

@@ -22,29 +22,39 @@ export type {
 export type StateCallback<T = null> = (error: ErrorCode, result: T | null) => void
 
 /**
- * The states in `__share_group_state`, on whichever broker coordinates them. A callback runs once, in a later turn and within ten seconds, and
- * reports success only for what is committed. Nothing is retried: after COORDINATOR_NOT_AVAILABLE a change may or may not have happened.
- * UNKNOWN_TOPIC_OR_PARTITION means that there is no such state.
+ * Access to the states in `__share_group_state`, wherever their coordinator is. Each callback runs once, asynchronously
+ * and within ten seconds. Success means that the change is committed.
+ *
+ * Calls are not retried. After COORDINATOR_NOT_AVAILABLE, the outcome is unknown. UNKNOWN_TOPIC_OR_PARTITION means that
+ * the state does not exist.
  */
 export interface ShareStates {
-  /** Whether `__share_group_state` exists. If not, it is being created. */
+  /** Whether `__share_group_state` exists. If not, starts creating it. */
   isAvailable(): boolean
   /** Creates the state, unless it exists. */
   create(key: SharePartitionKey, startOffset: number, done: StateCallback): void
   /** Replaces or creates the state, with a new state epoch. */
   reset(key: SharePartitionKey, startOffset: number, done: StateCallback): void
-  /** Succeeds also if there is no state. */
+  /** Deletes the state. Succeeds even if it does not exist. */
   delete(key: SharePartitionKey, done: StateCallback): void
-  /** Brings back the state of an undeleted topic, unless a leader with a later epoch has read the present one. */
+  /**
+   * Restores the state of an undeleted topic, unless a leader with a later epoch has already read the current state.
+   */
   restore(key: SharePartitionKey, state: ShareState & { readonly leaderEpoch: number }, done: StateCallback): void
   /** Reads the state without its batches, and changes nothing. */
   summary(
     key: SharePartitionKey,
     done: StateCallback<Omit<ShareState, 'batches'> & { readonly leaderEpoch: number }>,
   ): void
-  /** Reads the state for the partition leader, and fences earlier leader epochs. FENCED_LEADER_EPOCH if a later one has read it. */
+  /**
+   * Reads the state for the partition leader, and fences earlier leader epochs. Fails with FENCED_LEADER_EPOCH if a
+   * newer leader has read it.
+   */
   read(key: SharePartitionKey, leaderEpoch: number, done: StateCallback<ShareState>): void
-  /** FENCED_LEADER_EPOCH if a later leader has read the state, FENCED_STATE_EPOCH if it has another state epoch. */
+  /**
+   * Writes the state. Fails with FENCED_LEADER_EPOCH if a newer leader has read it, or FENCED_STATE_EPOCH if the state
+   * epoch differs.
+   */
   write(key: SharePartitionKey, state: ShareState & { readonly leaderEpoch: number }, done: StateCallback): void
 }
 
@@ -52,26 +62,34 @@ export interface ShareStates {
 export interface ShareDeadLetters {
   /** Whether the group has a dead letter topic. Its records then pass through the state "archiving". */
   isEnabled(groupId: string): boolean
-  /** Calls `done` once, in a later turn, with the number of records from the first on whose dead letters are committed. After an error the caller retries the others. */
+  /**
+   * Writes dead letters. Calls `done` once, asynchronously, with the number of leading records whose dead letters were
+   * committed. After an error, the caller retries the rest.
+   */
   write(key: SharePartitionKey, records: UndeliverableRecords, done: (error: ErrorCode, written: number) => void): void
 }
 
 export interface Acquired {
   readonly error: ErrorCode
-  /** Whole batches of the log, which may hold other records than the acquired ones. They must not be changed, and stay valid. */
+  /**
+   * Whole log batches, which may include records that were not acquired. The bytes stay valid and must not be modified.
+   */
   readonly records: Uint8Array | null
   readonly ranges: readonly AcquiredRange[]
 }
 
-/** The use of one share partition by one share session. Callbacks run once, possibly at once, and within a bounded time. */
+/**
+ * One share session's handle on one share partition. Each callback runs once, possibly synchronously, and within a
+ * bounded time.
+ */
 export interface ShareReader {
-  /** False if `acquire` would return neither records nor an error. It is cheap. */
+  /** A cheap check that is false if `acquire` would return neither records nor an error. */
   readonly isReady: boolean
   /** Locks available records for this member. Returns none while the state is loading, or if none are available. */
   acquire(limits: AcquireLimits, done: (acquired: Acquired) => void): void
   /**
-   * Applies all acknowledgements or none, before it returns, and calls `done` when they are committed. They ascend and do not overlap.
-   * After REQUEST_TIMED_OUT or NOT_LEADER_OR_FOLLOWER they may or may not take effect.
+   * Applies the acknowledgements atomically before returning, and calls `done` when they are committed. They must be in
+   * ascending order and must not overlap. After REQUEST_TIMED_OUT or NOT_LEADER_OR_FOLLOWER, the outcome is unknown.
    */
   acknowledge(acknowledgements: readonly Acknowledgement[], done: (error: ErrorCode) => void): void
   /** Takes back records that `acquire` returned but that were never sent. This does not count as a delivery, unless the reader was closed before. */
@@ -80,16 +98,18 @@ export interface ShareReader {
   close(): void
 }
 
-/** The share partitions that this broker leads, as the handlers of Kafka's protocol see them. */
+/** The share partitions that this broker leads, as exposed to the Kafka API handlers. */
 export interface SharePartitions {
   /**
-   * Never fails: errors such as NOT_LEADER_OR_FOLLOWER come from the reader's methods, and the reader works again when their cause is gone.
-   * `ready` is called in a later turn when `isReady` may have become true; readers of one partition take turns.
+   * Opens a reader. This never fails: the reader's methods report errors such as NOT_LEADER_OR_FOLLOWER, and it
+   * recovers once the cause is gone.
+   *
+   * `ready` is called asynchronously when `isReady` may have become true. Readers of one partition take turns.
    */
   open(key: SharePartitionKey, memberId: string, ready: () => void): ShareReader
   lockDurationMs(groupId: string): number
   mayRenew(groupId: string): boolean
-  /** Whether members work on records of this topic, or their acknowledgements are not stored yet. */
+  /** Whether any record of this topic is locked by a member or has an acknowledgement that is not stored yet. */
   hasLocks(topicId: Uuid): boolean
   /** The delivered but unfinished records of a group, in the partitions that its members use. */
   deliveries(groupId: string): readonly PartitionDeliveries[]

@@ -11,7 +11,7 @@ import { Uploads, type UploadsDeps } from './uploads.ts'
 
 export type TieringDeps = Omit<UploadsDeps, 'store' | 'manifests' | 'protection'> & RemoteReadsDeps
 
-/** Null without `remote.log.storage.url`. */
+/** Creates the tiered storage components, or returns null if `remote.log.storage.url` is not set. */
 export function createTiering(deps: TieringDeps): BrokerTiering | null {
   const url = brokerConfigValue(deps.config.properties, 'remote.log.storage.url')
   if (url === '') return null
@@ -23,9 +23,12 @@ export function createTiering(deps: TieringDeps): BrokerTiering | null {
 
 /** The components of a broker that use the bucket. */
 export class BrokerTiering {
-  /** Its calls have deadlines, and are counted. */
+  /** The object store, with timeouts and request metrics but without the bucket ownership check. */
   readonly unguardedStore: ObjectStore
-  /** The same, but it changes nothing unless the cluster owns the bucket. Only a restore uses the other one. */
+  /**
+   * The object store, refusing writes unless this cluster owns the bucket. Only a restore uses `unguardedStore`
+   * instead.
+   */
   readonly store: ObjectStore
   readonly ownership: BucketOwnership
   readonly manifests: ManifestCache
@@ -49,7 +52,7 @@ export class BrokerTiering {
     this.uploads = new Uploads({ world, config, membership, slots, clock, store, manifests, protection })
   }
 
-  /** To be called once the log directories are open. */
+  /** Starts tiered storage. Call it once the log directories are open. */
   start(): void {
     this.ownership.start()
     this.uploads.start()
@@ -68,7 +71,7 @@ export class BrokerTiering {
     return this.requests.upload.bytes
   }
 
-  /** Zeros unless this broker leads the partition and uploads its segments. */
+  /** Returns a partition's upload backlog, which is zero unless this broker leads and uploads it. */
   backlog(partition: { readonly topicId: string; readonly partition: number }): UploadBacklog {
     return this.uploads.backlog(partition)
   }
@@ -83,7 +86,7 @@ export class BrokerTiering {
   }
 }
 
-/** Null unless the replica's topic is tiered. */
+/** Returns the sizes of a replica's remote tier, or null if its topic is not tiered. */
 export function computeRemoteSizes(replica: Replica, tiering: BrokerTiering | null): RemoteSizes | null {
   if (!(replica instanceof BrokerReplica) || !replica.settings.config.remoteStorageEnable) return null
   const { bytes, endOffset: uploadedEnd } = replica.tierHead ?? NO_TIER_HEAD

@@ -7,7 +7,10 @@ const UNKNOWN =
   'remote storage has folders of topics that this cluster does not know; they are kept, so remove them if they are not needed'
 const MAX_LOGGED_PREFIXES = 10
 
-/** The unfenced broker with the lowest ID empties the prefixes of deleted topics, and reports unknown ones. Two at once do no harm. */
+/**
+ * Removes the objects of deleted topics from the bucket, and reports unknown topic prefixes. It runs on the unfenced
+ * broker with the lowest ID, but is safe if two brokers overlap.
+ */
 export class DeletedTopics {
   private readonly deps: TierTaskDeps
   private readonly image: ClusterImage
@@ -54,7 +57,10 @@ export class DeletedTopics {
     return Math.min(...eligible.map(([id]) => id)) === this.brokerId
   }
 
-  /** The later sweep waits until the last writes have timed out, but not for a whole day, which restarts would interrupt. */
+  /**
+   * Adds a job that purges a deleted topic. Its follow-up sweep waits for in-flight writes to time out. The wait is
+   * capped, because restarts would interrupt a full day's sweep interval.
+   */
   private addPurge(topic: string, topicId: Uuid): RunningJob {
     const { world, io, counters, protection } = this.deps
     const timeoutMs = io.setting('remote.log.request.timeout.ms')

@@ -26,7 +26,7 @@ const HOLE = 'the remote tier lacks these offsets, because local retention delet
 
 export const NO_BACKLOG: UploadBacklog = { pendingBytes: 0, pendingSegments: 0, oldestPendingMs: 0 }
 
-/** What all duties of a broker share. */
+/** The dependencies shared by all of a broker's tiered storage jobs. */
 export interface TierTaskDeps {
   readonly world: World
   readonly io: TierIo
@@ -38,14 +38,17 @@ export interface TierTaskDeps {
   failed(fields: LogFields, failure: string): void
 }
 
-/** Null if the replica has no duties in the remote tier. */
+/** Returns the replica's tiered storage mode, or null if it has no work to do in the remote tier. */
 export function tierMode({ machine, outOfService, settings, tierHead }: BrokerReplica): LeaderPartition['mode'] | null {
   if (machine.role !== 'leader' || outOfService !== ErrorCode.NONE) return null
   if (!settings.config.remoteStorageEnable) return tierHead === null ? null : 'off'
   return settings.config.remoteLogCopyDisable ? 'readOnly' : 'copy'
 }
 
-/** Drives the state machine of a partition that this broker leads, for one leader epoch and mode. */
+/**
+ * Runs the tiered storage state machine of a partition that this broker leads. It is replaced when the leader epoch or
+ * mode changes.
+ */
 export class LeaderTier {
   readonly led: LeaderPartition
   private readonly replica: BrokerReplica
@@ -85,7 +88,7 @@ export class LeaderTier {
     return this.tier.sweeper.sweptUs
   }
 
-  /** Starts what is due. */
+  /** Starts the jobs that are due. */
   check(): void {
     for (const job of this.duties) job.check()
   }
@@ -95,7 +98,10 @@ export class LeaderTier {
     for (const job of this.duties) job.cancel()
   }
 
-  /** A segment waits from when it is sealed, or from when this broker began to upload the partition. */
+  /**
+   * Returns the upload backlog. A segment's wait starts when it is sealed, or when this broker took over the uploads if
+   * that is later.
+   */
   backlog(): UploadBacklog {
     const { segments } = this.replica.log.inspection
     const after = segmentAfter(segments, this.uploadedEnd)
@@ -111,7 +117,7 @@ export class LeaderTier {
     }
   }
 
-  /** Why the partition makes no progress, or null. */
+  /** Returns why the partition's uploads are stuck, or null. */
   blocked(): string | null {
     const failure = this.publisher.failure ?? this.duties.find((job) => job.failure !== null)?.failure ?? null
     if (failure !== null || this.led.mode !== 'copy') return failure
@@ -153,7 +159,8 @@ function leaderPartition(replica: BrokerReplica, mode: LeaderPartition['mode'], 
         machine.highWatermark,
         clock.earliestMs(),
       ),
-    // A segment's largest timestamp is never moved back: if it came from a clock that was ahead, it hides those of later records.
+    // Never correct a segment's largest timestamp backwards. If it came from a fast clock, it masks the timestamps of
+    // newer records.
     ageMs: (timestamp) => clock.earliestMs() - Math.max(timestamp, clock.timestampCorrection()(timestamp)),
     isClockNew: () => clock.isNew,
     nowUs: () => world.clock.monotonicUs(),

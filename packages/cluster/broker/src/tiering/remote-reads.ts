@@ -38,7 +38,7 @@ export class RemoteReads {
     this.reader = new RemoteReader({ world, store, manifests, bytesPerSecond })
   }
 
-  /** To be called once the log directories are open. */
+  /** Sets up the disk cache. Call it once the log directories are open. */
   start(): void {
     const { nodeId, properties } = this.deps.config
     const [first] = this.deps.directories.usable
@@ -47,12 +47,12 @@ export class RemoteReads {
       directory: brokerConfigValue(properties, 'remote.log.cache.dir') || `${first.path}/${REMOTE_CACHE}`,
       nodeId,
       maxBytes: parseInteger(brokerConfigValue(properties, 'remote.log.cache.bytes')),
-      // Any directory may be on the file system of the logs.
+      // Always leave room for the logs, because even a custom cache directory may be on their file system.
       reserveBytes: () => first.logs.neededBytes,
     })
   }
 
-  /** The same object throughout a leader epoch. */
+  /** Returns the replica's remote log. The same object is returned throughout a leader epoch. */
   remoteLog(replica: ReadReplica): RemoteLog {
     const known = this.logs.get(replica)
     if (known?.isOver() === false) return known

@@ -23,7 +23,7 @@ export interface SegmentUploadDeps {
   throttle(bytes: number, proceed: () => void): Timer
 }
 
-/** Streams a range of a log into a segment object. It has one piece in memory at a time. */
+/** Streams a range of a log to a segment object in the bucket, holding one chunk in memory at a time. */
 export class SegmentUpload implements ObjectCall {
   private readonly deps: SegmentUploadDeps
   private readonly log: BrokerReplica['log']
@@ -35,7 +35,7 @@ export class SegmentUpload implements ObjectCall {
   private next: number
   private segment: RemoteSegment | null = null
   private call: ObjectCall | null = null
-  /** The deadline of a read, or the wait for the rate. */
+  /** The timer for the current read timeout or throttle delay. */
   private timer: Timer | null = null
 
   constructor(deps: SegmentUploadDeps, { log, producers }: BrokerReplica, request: Request) {

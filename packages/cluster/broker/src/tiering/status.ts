@@ -14,23 +14,23 @@ export interface BucketCallCounts {
 export interface UploadBacklog {
   readonly pendingBytes: number
   readonly pendingSegments: number
-  /** How long the oldest of them has waited; 0 if there is none. */
+  /** How long the oldest pending segment has waited, or 0 if there is none. */
   readonly oldestPendingMs: number
 }
 
 /** What DescribeLogDirs reports about the remote tier of a partition. */
 export interface RemoteSizes {
   readonly bytes: number
-  /** An estimate for the whole log. Records that are in both tiers count once. */
+  /** The estimated size of the whole log. Records that are in both tiers count once. */
   readonly logBytes: number
   readonly pendingBytes: number
   readonly pendingMs: number
 }
 
-/** The uploads of the partitions of one topic that this broker leads. */
+/** The upload status of one topic, for the partitions that this broker leads. */
 export interface TopicUploadStatus extends UploadBacklog {
   readonly topic: string
-  /** Why a partition makes no progress; null if nothing is in the way. */
+  /** Why the uploads of one of the partitions are stuck, or null if none is. */
   readonly blocked: string | null
 }
 
@@ -41,9 +41,9 @@ export interface UploadCounters {
   /** Failed steps of uploads, commits, retention and sweeps. They are retried. */
   failures: number
   lastError: { readonly message: string; readonly atMs: number } | null
-  /** Completed sweeps of a partition's prefix, or of a deleted topic's. */
+  /** The number of completed sweeps for leftover objects, each covering one partition or deleted topic. */
   sweeps: number
-  /** The objects that they have removed. */
+  /** The number of objects that sweeps have removed. */
   sweptObjects: number
 }
 
@@ -56,7 +56,7 @@ export interface UploadStatus extends UploadBacklog, Readonly<UploadCounters> {
 
 /** The state of tiered storage on one broker. */
 export interface TieringStatus extends UploadStatus {
-  /** It has no credentials. */
+  /** The bucket's URL, without credentials. */
   readonly url: string
   readonly reads: ReadStatus
   readonly requests: Readonly<Record<BucketCall, Readonly<BucketCallCounts>>>

@@ -26,7 +26,9 @@ export interface TierIoDeps {
   readonly manifests: ManifestCache
 }
 
-/** Carries out the requests of the state machines. All uploads of the broker share one byte rate, and take turns. */
+/**
+ * Performs I/O for the tiered storage state machines. All of the broker's uploads share one rate limit, and take turns.
+ */
 export class TierIo {
   private readonly deps: TierIoDeps
   private readonly tokens: TokenBucket
@@ -94,7 +96,7 @@ export class TierIo {
 
   private admit(): void {
     this.tokens.rate = this.setting('remote.log.manager.copy.max.bytes.per.second')
-    // A copy: an upload that proceeds may queue its next piece.
+    // Iterate over a copy, because a resumed upload may queue its next chunk.
     for (const waiter of Array.from(this.throttled)) {
       if (this.tokens.waitUs() > 0) break
       if (!this.throttled.delete(waiter)) continue

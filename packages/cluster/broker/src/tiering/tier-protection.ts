@@ -3,7 +3,10 @@ import { type ClusterImage, NO_TIER_HEAD, type TierHead } from '@millrace/metada
 import type { KeptHeads } from '@millrace/tiering'
 import { outdatedBrokers } from '../backup/coverage.ts'
 
-/** What restore points refer to in the remote tier, as last reported by their taker. Without a report, that may be everything. */
+/**
+ * Tracks the tiered data that restore points still need, as reported by the broker that takes them. Until the first
+ * report, everything is protected.
+ */
 export class TierProtection {
   private readonly image: ClusterImage
   private readonly heads = new Map<Uuid, (readonly TierHead[] | undefined)[]>()
@@ -38,7 +41,10 @@ export class TierProtection {
     return !this.isActive || this.purgeable.has(topicId)
   }
 
-  /** A cluster with brokers of an older release takes no points, and those brokers would not keep their objects. */
+  /**
+   * Whether protection applies. It is off while any broker runs an older release, because such a cluster takes no
+   * restore points and those brokers would not honour it.
+   */
   private get isActive(): boolean {
     return this.isEnabled && outdatedBrokers(this.image).length === 0
   }

@@ -10,7 +10,7 @@ import { TierIo, type TierIoDeps } from './tier-io.ts'
 import type { TierProtection } from './tier-protection.ts'
 
 const MAX_BACKOFF_US = 10_000_000
-/** A backlog that is this old is logged, and not more often than this. */
+/** An upload backlog is logged once it is this old, and at most once per this interval. */
 const PROGRESS_MS = 10_000
 
 export interface UploadsDeps extends TierIoDeps {
@@ -27,7 +27,7 @@ export class Uploads {
   private readonly inventory: RunningJob
   private readonly warnings: RateLimitedLog
   private readonly intervalUs: number
-  /** A follower has no state machine. */
+  /** The state machine of each tiered replica, or null for a follower. */
   private readonly tiers = new Map<BrokerReplica, LeaderTier | null>()
   private readonly unchecked = new Set<BrokerReplica>()
   private checkTimer: Timer | null = null
@@ -79,7 +79,9 @@ export class Uploads {
     this.tiers.clear()
   }
 
-  /** The replica may have another role, leader epoch, head or settings, or be out of service. */
+  /**
+   * Called when a replica's role, leader epoch, tier head or settings may have changed, or it has gone out of service.
+   */
   replicaChanged(replica: BrokerReplica): void {
     if (this.intervalTimer === null) return
     const mode = tierMode(replica)
@@ -175,7 +177,7 @@ export class Uploads {
     const { counters, world } = this.taskDeps
     counters.failures++
     counters.lastError = { message, atMs: world.clock.wallMs() }
-    // A message begins with the action of its duty, of which there are few.
+    // Rate-limit by the text before the colon, which names the failed action and has few distinct values.
     this.warnings.warn(message.slice(0, message.indexOf(':')), fields, `${message}; retrying`)
   }
 }

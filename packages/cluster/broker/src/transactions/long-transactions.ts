@@ -2,12 +2,12 @@ import { ErrorCode, type World } from '@millrace/base'
 import { brokerConfigValue, parseInteger } from '@millrace/settings'
 import type { ReplicaProducers } from '../replicas/replica-producers.ts'
 
-/** What is needed of a replica. */
+/** The parts of a replica that the check for long transactions needs. */
 export interface HeldPartition {
   readonly topic: string
   readonly partition: number
   readonly producers: Pick<ReplicaProducers, 'firstOpenOffset' | 'all'>
-  /** NONE if it leads. */
+  /** Returns NONE if the replica is the leader. */
   leaderError(): ErrorCode
 }
 
@@ -19,8 +19,8 @@ interface Oldest {
 }
 
 /**
- * Warns about transactions that block the consumers of a partition for longer than half of `transaction.max.timeout.ms`. The coordinator aborts those that it
- * knows after their timeout, so such a transaction has a producer with a very long timeout, or hangs.
+ * Warns about transactions that block a partition's consumers for more than half of `transaction.max.timeout.ms`. The
+ * coordinator aborts transactions that time out, so these either have a very long timeout or are hanging.
  */
 export class LongTransactions {
   private readonly world: Pick<World, 'clock' | 'log'>

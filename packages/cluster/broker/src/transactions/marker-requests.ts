@@ -47,7 +47,8 @@ function writeMarker(
   marker: TransactionMarker,
   done: (error: ErrorCode) => void,
 ): void {
-  // The offsets that a transaction commits become visible with its marker, so the group coordinator writes it.
+  // The group coordinator writes markers for `__consumer_offsets`, because the marker makes the transaction's offsets
+  // visible.
   if (topic === OFFSETS_TOPIC) return groups.endTransaction(partition, marker, done)
   const replica = replicas.find(topic, partition)
   if (typeof replica === 'number') done(replica)

@@ -10,7 +10,7 @@ export interface MarkerRequest extends TransactionMarkers {
   readonly coordinatorEpoch: number
   /** False when this broker is no longer the coordinator. */
   isWanted(): boolean
-  /** All markers are committed. */
+  /** Called when all markers are committed. */
   done(): void
 }
 
@@ -18,14 +18,17 @@ interface PendingMarkers {
   readonly wanted: MarkerRequest
   /** The partitions without a committed marker, by topic. */
   readonly missing: Map<string, Set<number>>
-  /** The requests of this round without a response. */
+  /** The number of unanswered requests in the current round. */
   open: number
-  /** A request got no response. Any of its markers may be the cause, so each transaction retries separately. */
+  /**
+   * Set after a batched request got no response. Any marker in it could be the cause, so each transaction then retries
+   * separately.
+   */
   sendsSeparately: boolean
 }
 
 type Marker = WriteTxnMarkersRequest['markers'][number]
-/** Partitions of one topic and leader. */
+/** The partitions of one topic that have the same leader. */
 interface MarkedTopic {
   readonly name: string
   readonly partitionIndexes: number[]
@@ -39,8 +42,8 @@ type MarkerResult = WriteTxnMarkersResponse['markers'][number]
 const RETRY_US = 100_000
 
 /**
- * Sends the markers of ended transactions to the leaders of their partitions, in rounds, until all are committed. The markers of one turn are sent
- * together, in one request to each leader.
+ * Sends transaction markers to the partition leaders, retrying in rounds until all are committed. Markers from one
+ * event loop turn are batched into one request per leader.
  */
 export class MarkerWriter {
   private readonly world: World
@@ -58,7 +61,7 @@ export class MarkerWriter {
     this.metadata = metadata
   }
 
-  /** Does nothing if the same coordinator has asked for these markers already. */
+  /** Starts writing the markers, unless the same coordinator has already requested them. */
   write(wanted: MarkerRequest): void {
     const key = toKey(wanted)
     const known = this.pendingByKey.get(key)?.wanted
@@ -122,8 +125,8 @@ export class MarkerWriter {
   }
 
   /**
-   * Partitions that this broker does not know were deleted, and their transactions with them, or created a moment ago. Only the controller can tell: a marker
-   * that is left out by mistake would block the read_committed consumers of a partition forever.
+   * Checks with the controller whether unknown partitions were deleted or just created. Deleted partitions need no
+   * marker, but skipping one by mistake would block `read_committed` consumers forever.
    */
   private checkUnknown({ missing }: PendingMarkers, done: () => void): void {
     const unknown = Array.from(missing).flatMap(([topic, partitions]) =>
@@ -141,7 +144,8 @@ export class MarkerWriter {
     if (result === null) pending.sendsSeparately = true
     for (const { name, partitions } of result?.topics ?? [])
       for (const { partitionIndex, errorCode } of partitions) {
-        // With a lower epoch than the partition's, the transaction has ended there.
+        // INVALID_PRODUCER_EPOCH means that the partition has seen a newer epoch, so the transaction has already ended
+        // there.
         const isEnded = errorCode === ErrorCode.NONE || errorCode === ErrorCode.INVALID_PRODUCER_EPOCH
         if (isEnded) pending.missing.get(name)?.delete(partitionIndex)
       }

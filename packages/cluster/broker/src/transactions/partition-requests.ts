@@ -6,7 +6,7 @@ import type { TransactionCoordinator } from '../coordinators/transactions/transa
 type Transaction = AddPartitionsToTxnRequest['transactions'][number]
 type Result = AddPartitionsToTxnResponse['resultsByTransaction'][number]
 
-/** AddPartitionsToTxn from other brokers: the partition leaders of several transactions add partitions, or verify them. */
+/** Handles AddPartitionsToTxn from partition leaders, which add partitions to transactions or verify them. */
 export function addPartitions(
   coordinator: TransactionCoordinator,
   { transactions }: AddPartitionsToTxnRequest,

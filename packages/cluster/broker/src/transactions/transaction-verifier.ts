@@ -14,7 +14,7 @@ export interface Verification extends ProducedTransaction {
   readonly producerEpoch: number
   readonly topic: string
   readonly partition: number
-  /** Gets the error for the producer. */
+  /** Receives the error code to return to the producer. */
   completed(error: ErrorCode): void
 }
 
@@ -22,8 +22,8 @@ type Transaction = AddPartitionsToTxnRequest['transactions'][number]
 type TopicResults = AddPartitionsToTxnResponse['resultsByTransaction'][number]['topicResults']
 
 /**
- * Verifies transactions with their coordinators on behalf of this broker's partitions. The requests of one turn are batched, so that a transaction that begins in many
- * partitions at once costs one record.
+ * Verifies transactions with their coordinators on behalf of this broker's partitions. Requests from one event loop
+ * turn are batched, so adding many partitions at once writes only one coordinator record.
  */
 export class TransactionVerifier {
   private readonly world: World
@@ -60,7 +60,10 @@ export class TransactionVerifier {
     }
   }
 
-  /** Each transaction has a request of its own, because the response may have to wait for the end of the one before. */
+  /**
+   * Sends one transaction per request, because its response may have to wait for the producer's previous transaction to
+   * end.
+   */
   private sendTo(coordinator: number, transaction: Transaction, complete: (results: TopicResults) => void): void {
     const request = { ...NO_SINGLE_TRANSACTION, transactions: [transaction] }
     const topics = transaction.topics.map(({ name }) => name)
@@ -99,7 +102,7 @@ function groupByTransaction(verifications: readonly Verification[]): readonly Gr
   return [...groups.values()]
 }
 
-/** Without a response the outcome is unknown, and the producer must retry. */
+/** Finds a partition's error in the response. If it is missing, the outcome is unknown and the producer must retry. */
 function findError(results: TopicResults, { topic, partition }: Verification): ErrorCode {
   const found = results
     .find(({ name }) => name === topic)
@@ -107,7 +110,10 @@ function findError(results: TopicResults, { topic, partition }: Verification): E
   return (found?.partitionErrorCode as ErrorCode | undefined) ?? ErrorCode.NETWORK_EXCEPTION
 }
 
-/** The errors that producers understand, as in Kafka: those of the coordinator would make them look for another partition leader. */
+/**
+ * Translates a coordinator error for the producer, as Kafka does. Untranslated, it would make the producer look for
+ * another partition leader.
+ */
 function errorForProducer(error: ErrorCode, { raisesEpoch }: Verification): ErrorCode {
   switch (error) {
     case ErrorCode.PRODUCER_FENCED:

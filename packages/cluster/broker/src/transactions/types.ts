@@ -4,24 +4,30 @@ import type { PartitionImage } from '@millrace/metadata'
 import type { WriteTxnMarkersRequest, WriteTxnMarkersResponse } from '@millrace/protocol'
 import type { MarkerBatch, ProducerIdentity, TransactionRequest, TransactionView } from '@millrace/transactions'
 
-/** A request to the coordinator of a transactional id. Either `completed` or `failed` is called once, possibly at once; neither after it was cancelled. */
+/**
+ * A request to a transaction coordinator. Unless it is cancelled, exactly one of `completed` and `failed` is called,
+ * possibly synchronously.
+ */
 export interface TransactionCall<R> {
   readonly transactionalId: string
   /** Waits some seconds while the coordinator loads its transactions, instead of failing at once. */
   readonly waitsForLoading?: boolean
   request(reply: Reply<R>): TransactionRequest
   completed(response: R): void
-  /** COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR or UNKNOWN_SERVER_ERROR. */
+  /** Called with COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR or UNKNOWN_SERVER_ERROR. */
   failed(error: ErrorCode): void
 }
 
-/** The transactions that this broker coordinates, as the handlers of Kafka's protocol see them. */
+/** The transactions that this broker coordinates, as exposed to the Kafka API handlers. */
 export interface Transactions {
   /** Sends a request to the coordinator, if that is this broker. The returned function cancels the request. */
   submit<R>(call: TransactionCall<R>): () => void
-  /** The partition whose leader coordinates the transactional id. Null if `__transaction_state` doesn't exist; then it is being created. */
+  /**
+   * Returns the partition whose leader coordinates the transactional ID. If `__transaction_state` does not exist,
+   * starts creating it and returns null.
+   */
   coordinatorPartition(transactionalId: string): PartitionImage | null
-  /** Whether this broker is just beginning to coordinate the id, or any id for null. */
+  /** Whether this broker has only just become the coordinator of this ID, or of any ID if the argument is null. */
   isStarting(transactionalId: string | null): boolean
   /** The transactions of this broker; COORDINATOR_LOAD_IN_PROGRESS while any partition is being loaded. */
   list(): readonly TransactionView[] | ErrorCode
@@ -39,21 +45,25 @@ export interface TransactionMarker extends MarkerBatch {
 /** The transaction of a produced batch. */
 export interface ProducedTransaction {
   readonly transactionalId: string
-  /** Produce since version 12: the leader adds the partition to the transaction, and the epoch rises with each transaction (KIP-890). */
+  /**
+   * True for Produce v12 and later (KIP-890), where the leader adds the partition to the transaction and each
+   * transaction bumps the epoch.
+   */
   readonly raisesEpoch: boolean
-  /** The client has only one batch of the partition in flight. */
+  /** Whether the client keeps at most one batch in flight for this partition. */
   readonly isSerial?: boolean
 }
 
-/** The part of a partition's transactions that a coordinator uses, whose records can belong to them. */
+/** The operations that a coordinator uses to write records as part of a client's transaction. */
 export interface CoordinatedTransactions {
   /**
-   * Asks the coordinator whether the partition belongs to the transaction, unless the producer has an open one here. Calls complete in order.
+   * Verifies with the coordinator that the partition belongs to the transaction, unless the transaction is already open
+   * here. Calls complete in order.
    */
   confirm(producer: ProducerIdentity, transaction: ProducedTransaction, done: (error: ErrorCode) => void): void
   /** Appends the records of a group coordinator, which have no sequence numbers. The transaction must be confirmed. */
   appendOffsets(batch: Uint8Array, callback: AppendCallback): void
-  /** Why `end` would be rejected now. */
+  /** Returns the error with which `end` would fail now, or NONE. */
   markerError(marker: TransactionMarker): ErrorCode
   /** Writes the marker that ends the transaction of a producer. `done` is called when it is committed. */
   end(marker: TransactionMarker, done: (error: ErrorCode) => void): void

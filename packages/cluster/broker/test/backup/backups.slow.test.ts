@@ -57,7 +57,7 @@ class Site {
     return this.settle(listPoints(bucket).then((listed) => Promise.all(listed.map((one) => openPoint(bucket, one)))))
   }
 
-  /** The first character of each value in the packs of the newest point. */
+  /** Returns the first character of each record value in the newest restore point. */
   async values(): Promise<string> {
     const point = (await this.points()).at(-1) ?? expect.unreachable()
     const read = async (): Promise<string> => {
@@ -75,7 +75,7 @@ it('never has an effect without its cause, although they are on different broker
   const site = await Site.with({}, { replicas: [1, 2, 3], broker: { 'backup.interval.ms': '20' } })
   const { cluster } = site
   await cluster.topic('ring', [[1], [2], [3]])
-  // Broker 3 notes its offsets late.
+  // Delay the moment at which broker 3 records its offsets.
   const { requests, context } = cluster.broker(1)
   const send = requests.send.bind(requests)
   vi.spyOn(requests, 'send').mockImplementation((...args) => {
@@ -305,7 +305,9 @@ describe('with slow uploads', () => {
   const SMALL = { packBytes: 8192, uploadPieceBytes: 1024 }
   const broker = { 'remote.log.manager.copy.max.bytes.per.second': '1500', 'log.cleaner.backoff.ms': '1000' }
 
-  /** Writes so much that the upload of a minute takes 43 s, and counts the points of four minutes. */
+  /**
+   * Writes for four minutes, and returns the number of restore points taken. Each minute's records take 43 s to upload.
+   */
   async function countPoints(site: Site, disturb: (second: number) => Promise<unknown>): Promise<number> {
     const before = (await site.points()).length
     for (let second = 0; second < 240; second++) {
@@ -326,7 +328,7 @@ describe('with slow uploads', () => {
       const site = await Site.with(cause === 'retention' ? { 'retention.ms': '600000' } : {}, { broker })
       const { cluster } = site
       await cluster.write(40)
-      // This empties the tail cache.
+      // Restart the broker to empty its tail cache.
       cluster.kill(1)
       cluster.start(1)
       await cluster.pass(5000)

@@ -23,7 +23,7 @@ class Clocks {
     return this.clocks[0] as TrustedClock
   }
 
-  /** The errors of each broker's times for expiry and for timestamps. */
+  /** How far each broker's expiry time and timestamp time are from the true time. */
   get bounds(): number[][] {
     return this.clocks.map((clock) => [clock.earliestMs() - this.trueMs, clock.wallMs() - this.trueMs])
   }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { VirtualCluster } from '../virtual-cluster.ts'
 
-/** Three brokers with the default timeouts, and a controller that has begun a long decision. */
+/** Starts three brokers with the default timeouts, and a controller that is busy with a long-running operation. */
 async function busy(seed: string): Promise<VirtualCluster> {
   const cluster = new VirtualCluster(seed, 3, new Map(), {})
   await cluster.topic('t', [[1, 2, 3]])

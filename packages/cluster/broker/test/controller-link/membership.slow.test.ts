@@ -71,7 +71,7 @@ class Member implements MembershipEvents {
     this.events.push('may shut down')
   }
 
-  /** The process stands still for longer than a session. Returns whether it may serve then. */
+  /** Simulates a process pause longer than the session timeout. Returns whether the broker may still serve. */
   pause(): boolean {
     this.clock.jump(3_000)
     return this.membership.serving()
@@ -89,7 +89,7 @@ class Member implements MembershipEvents {
   }
 }
 
-/** What a controller does with a DeleteTopics request. */
+/** Executes a DeleteTopics request as a controller would. */
 function carriedOut(
   controller: FakeController,
   { apiVersion, body }: Extract<BrokerFrame, { kind: 'forward' }>,
@@ -104,7 +104,7 @@ function carriedOut(
   return { error: 0, body: encodeToBytes(DeleteTopicsApi.response, apiVersion, { throttleTimeMs: 0, responses }) }
 }
 
-/** The requests that change an existing topic and can only name it. */
+/** The requests that modify an existing topic and identify it only by name. */
 const byName: readonly [string, Api, (topic: string) => unknown][] = [
   ['AlterConfigs', AlterConfigsApi, (resourceName) => configs({ resourceName, configs: [] })],
   ['IncrementalAlterConfigs', IncrementalAlterConfigsApi, (resourceName) => configs({ resourceName, configs: [] })],
@@ -386,7 +386,7 @@ describe('a forwarded request', () => {
     await eventually(() => expect(made.membership.fenced).toBe(false))
     controller.onForward = ({ body, clientId, apiKey }) => {
       expect([apiKey, clientId, [...body]]).toEqual([19, 'me', [1, 2]])
-      // The broker gets the metadata after the answer.
+      // Delay the metadata, so that it reaches the broker after the response.
       const sent = controller.sessions.get(1) as { sent: number }
       const before = sent.sent
       sent.sent = Number.MAX_SAFE_INTEGER
@@ -495,7 +495,7 @@ describe('a forwarded request', () => {
       return carriedOut(controller, frame)
     }
     expect((await answer)[0]).toBe(ErrorCode.NONE)
-    // Only a client with a principal has a quota.
+    // Check the forwarded principal, because it decides whether a quota applies.
     expect(principals).toEqual([sent])
   })
 

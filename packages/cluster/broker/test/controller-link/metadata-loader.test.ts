@@ -16,23 +16,23 @@ const setting = (name: string, value: string): MetadataRecord => ({
   value: { resourceKind: 2, resourceName: name, name: 'retention.ms', value },
 })
 
-/** Every fourth piece is compressed. */
+/** Compresses every fourth payload, so that both encodings are tested. */
 const toWire = (bytes: Uint8Array, number: number): { payload: Uint8Array; compressed: boolean } =>
   number % 4 === 0 ? { payload: zstdCompressSync(bytes), compressed: true } : { payload: bytes, compressed: false }
 
-/** Entry `index` sets the topic of that name, so an image with it has `index` settings. */
+/** Entry N adds a setting to the topic named "N", so an image at index N has exactly N settings. */
 const entryAt = (index: number): { index: number; term: number; payload: Uint8Array; compressed: boolean } => ({
   index,
   term: 1,
   ...toWire(encodeBatch([setting(String(index), '1')]), index),
 })
 
-/** A user of the image that needs some steps for each reaction, and checks the promises of the feed. */
+/** A listener that takes several steps for each change, and asserts the loader's guarantees. */
 class Follower implements MetadataListener {
   readonly time = new VirtualTime()
   readonly image = createImage()
   readonly feed = new MetadataLoader(this.image, { timers: this.time, log: new MemoryLogger() }, this)
-  /** The settings that it has reacted to. */
+  /** The settings that this listener has processed. */
   readonly known = new Set<string>()
   unreadables = 0
   steps = (): number => 0;
@@ -50,7 +50,7 @@ class Follower implements MetadataListener {
     assert(this.known.size === this.feed.index, 'a change was not passed on')
   }
 
-  /** The test sends the index of the last entry before the notice. */
+  /** Instead of broker IDs, the test passes the index of the preceding entry, so that the order can be checked. */
   lostBrokers([index = 0]: readonly number[]): void {
     assert(this.feed.index >= index, 'a notice overtook an entry')
   }

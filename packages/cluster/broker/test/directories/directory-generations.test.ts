@@ -7,7 +7,7 @@ import { eventually, JumpingClock } from '../cluster.ts'
 const PATH = '/data/directory-stamp'
 const ID = 'AAAAAAAAAAAAAAAAAAAAAw'
 
-/** A directory that several processes use, one after the other. */
+/** A log directory that is reused across simulated restarts. */
 class Machine {
   readonly clock = new JumpingClock()
   readonly disk = new MemoryDisk({ clock: this.clock })
@@ -29,7 +29,7 @@ class Machine {
     return generations
   }
 
-  /** Writes this text into the file. */
+  /** Overwrites the generation file with this text. */
   write(text: string): void {
     this.disk.openBlocking(PATH, 'create').appendBlocking([new TextEncoder().encode(text)])
   }

@@ -56,7 +56,7 @@ async function started(seed: string, flushMode: 'fsync' | 'pagecache' = 'fsync')
       })
       return `${log.logStart}-${log.endOffset} ${Buffer.concat(slice.parts).toString('base64')}`
     },
-    /** The directories that have the log once no move is left. */
+    /** Waits for all moves to finish, and returns the directories that contain the log. */
     settled: async (): Promise<readonly string[]> => {
       await serving()
       expect(await cluster.until(() => context().logDirMoves.futureReplicas().length === 0)).toBe(true)

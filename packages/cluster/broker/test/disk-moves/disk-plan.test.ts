@@ -8,7 +8,7 @@ interface Replica {
   disk: number
 }
 
-/** Applies plans until there is none, and returns the bytes on each disk. */
+/** Applies plans until no moves remain, and returns the bytes on each disk. */
 function balance(capacities: readonly number[], replicas: readonly Replica[], minGapBytes = 0): number[] {
   for (let before = Infinity; ;) {
     const disks = capacities.map((capacityBytes, id) => {

@@ -52,7 +52,9 @@ async function surveyed(broker: TestBroker): Promise<void> {
   }
 }
 
-/** The broker measures with a steady clock, which may be some milliseconds ahead of this one. */
+/**
+ * The tolerance for time comparisons. The broker's steady clock may be a few milliseconds ahead of the test's clock.
+ */
 const CLOCKS_MS = 50
 const ageOf = (timestampMs: number): number => (Date.now() + CLOCKS_MS - timestampMs) / 1000
 const values = (count: number): string[] => Array.from({ length: count }, (_, at) => String(at))

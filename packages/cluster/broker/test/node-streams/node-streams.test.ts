@@ -11,7 +11,7 @@ import { NodeStreams } from '../../src/node-streams/node-streams.ts'
 const HELLO = helloOf({ purpose: 'replication', clusterId: 'c', brokerEpoch: 1 })
 const ADDRESS = { host: 'b2', port: 1 }
 
-/** One end of a connection, with what has arrived there. */
+/** One end of a connection, which records the data that it receives. */
 class End implements ByteHandler {
   readonly got: Uint8Array[] = []
   readonly events: string[] = []
@@ -51,7 +51,7 @@ class End implements ByteHandler {
   }
 }
 
-/** Two brokers, of which the second takes connections. */
+/** Creates two brokers. The second one accepts connections. */
 async function pair({ hello = HELLO, accepts = true, isOld = false } = {}) {
   const network = new DirectNetwork()
   const nodes = [HELLO, hello].map((own, at) => {

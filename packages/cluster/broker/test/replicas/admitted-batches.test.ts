@@ -11,7 +11,9 @@ beforeEach(() => {
   return () => limits[Symbol.dispose]()
 })
 
-/** The last of the brokers syncs partition 0 slowly. `offsets` gets the offset of each acknowledged batch. */
+/**
+ * Starts a cluster whose last broker syncs partition 0 slowly. `offsets` collects the offsets of acknowledged batches.
+ */
 async function started(brokers: readonly number[]) {
   const cluster = new VirtualCluster('admitted', brokers.length)
   await cluster.topic('t', [brokers, brokers])

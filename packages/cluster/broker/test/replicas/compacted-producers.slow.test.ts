@@ -14,10 +14,10 @@ import { ReplicaProducers } from '../../src/replicas/replica-producers.ts'
 
 const HOUR_MS = 3_600_000
 const OPTIONS = { tailCacheBytes: 0, observe: () => new ReplicaProducers() }
-/** A segment for each record of `Writer`, which are an hour apart. */
+/** Rolls a segment every hour, so that each record from `Writer` has its own segment. */
 const HOURLY: LogConfig = { ...COMPACTED, segmentMs: HOUR_MS }
 
-/** Writes records of producer 7, the next one always an hour later. */
+/** Writes records as producer 7, one hour apart. */
 class Writer {
   private readonly of: Opened & { log: PartitionLog }
   private hour = 0
@@ -53,7 +53,10 @@ function setup(config: LogConfig): Opened & { log: PartitionLog; writer: Writer 
   return { ...of, writer: new Writer(of) }
 }
 
-/** What a start learns about producers from the log alone. Their snapshots are a cache, which a power cut can remove. */
+/**
+ * Restarts and rebuilds the producer state from the log alone. Producer snapshots are only a cache, which a power
+ * failure can lose.
+ */
 function readAgain({ world }: Opened): ReplicaProducers {
   world.kill()
   for (const path of world.disk.paths()) if (/snapshot$|settled-logs$/.test(path)) world.disk.drop(path)

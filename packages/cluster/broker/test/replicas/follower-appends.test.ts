@@ -12,7 +12,7 @@ import { batchOf } from '../cluster.ts'
 
 const SESSION = { leader: 2, session: 77, leaderEpoch: 5 }
 
-/** Two records from `offset` on. */
+/** Returns a batch of two records that starts at `offset`. */
 function at(offset: number, epoch: number): Uint8Array {
   const batch = batchOf(['a', 'b'])
   setBaseOffset(batch, 0, offset)

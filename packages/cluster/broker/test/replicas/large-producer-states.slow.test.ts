@@ -32,7 +32,10 @@ function start(config: Partial<LogConfig> = {}): Node {
   return { ...opened, log: createLog(opened, { ...DEFAULT_LOG_CONFIG, ...config }).log }
 }
 
-/** Aborts one transaction of each of `count` producers, with pauses and checkpoints between. The last marker is not committed. */
+/**
+ * Aborts one transaction for each of `count` producers, with pauses and checkpoints in between. The last marker stays
+ * uncommitted.
+ */
 function abort({ world, directory, log }: Node, count: number, idOf = (offset: number): number => offset): void {
   for (let at = 1; at <= count; at++) {
     const { endOffset: offset } = log
@@ -69,7 +72,7 @@ function snapshotsOf({ world }: Node): string[] {
   return world.disk.paths().filter((path) => /\.snapshot(\.new)?$/.test(path))
 }
 
-/** Counts the bytes that are read from the files with this in their path. */
+/** Counts the bytes read from each file. The returned function gives the total for paths that contain `part`. */
 function watchReads({ world }: Node, method: 'read' | 'readBlocking'): (part: string) => number {
   const file = world.disk.openBlocking(SEGMENT, 'read')
   const { mock } = vi.spyOn(Object.getPrototypeOf(file) as typeof file, method)

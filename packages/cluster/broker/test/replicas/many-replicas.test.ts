@@ -24,7 +24,7 @@ const setting = (resourceKind: number, resourceName: string, name: string): Meta
   value: { resourceKind, resourceName, name, value: '100000' },
 })
 
-/** The topics whose replicas on broker 1 get metadata because of `change`. */
+/** Runs `change`, and returns the topics whose replicas on broker 1 received a metadata update. */
 async function updatedBy(cluster: VirtualCluster, change: () => void): Promise<readonly string[]> {
   const updated = new Set<string>()
   for (const replica of [cluster.named(1, 'a'), cluster.named(1, 'b')]) {

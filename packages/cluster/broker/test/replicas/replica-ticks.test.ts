@@ -33,7 +33,7 @@ it('gives each idle replica a tick per interval, however late the ticks are', ()
       let nowUs = startUs
       for (const delay of late) ticks.tick((nowUs += delay))
       const pauses = replicas.flatMap(({ ticksUs }) => ticksUs.map((at, index) => at - (ticksUs[index - 1] ?? startUs)))
-      // The tick at which a replica has its turn may itself be late.
+      // Allow extra time, because the tick on which a replica is due may itself be late.
       expect(Math.max(...pauses)).toBeLessThanOrEqual(IDLE_US + ticks.intervalUs + Math.max(...late))
     }),
     { seed: 1, numRuns: 20 },

@@ -2,10 +2,13 @@ import { describe, expect, it } from 'vitest'
 import { BROKERS, VirtualPartition } from '../virtual-partition.ts'
 
 const CONFIGS = { 'cleanup.policy': 'compact', 'max.compaction.lag.ms': '1000' }
-/** More than one message to a follower carries. */
+/** Enough filler records to exceed one replication message. */
 const FILLERS = ['a', 'b', 'c', 'd', 'e', 'f']
 
-/** Broker 3 has only the first value of `user`, broker 2 has nothing, and broker 1 has removed that value in favor of a second one. */
+/**
+ * Sets up key `user`: broker 1 has compacted its first value away, broker 3 has only that first value, and broker 2 has
+ * nothing.
+ */
 async function compacted(): Promise<VirtualPartition> {
   const partition = await VirtualPartition.created('lost compaction', CONFIGS)
   await partition.cluster.stop(2)
@@ -18,7 +21,7 @@ async function compacted(): Promise<VirtualPartition> {
   return partition
 }
 
-/** Broker 2 gets the gap in the place of the first value, but not the second value. */
+/** Lets broker 2 copy the gap left by the compacted first value, but not the second value. */
 async function copyPartly(partition: VirtualPartition): Promise<void> {
   const { cluster } = partition
   cluster.start(2)
@@ -31,7 +34,7 @@ async function copyPartly(partition: VirtualPartition): Promise<void> {
   cluster.links('heal', 'b1', ['b2'])
 }
 
-/** The different values of `user` on the replicas, once all are in sync. */
+/** Waits until all replicas are in sync, and returns their distinct values for key `user`. */
 async function recoveredValues(partition: VirtualPartition): Promise<unknown[]> {
   await partition.recover()
   const values = new Set<unknown>()

@@ -4,7 +4,7 @@ import { BROKERS, VirtualPartition } from '../virtual-partition.ts'
 const COPIED_ANEW = 'it replicates the whole log again'
 const CONFIGS = { 'delete.retention.ms': '100', 'min.cleanable.dirty.ratio': '0', 'segment.ms': '1000' }
 
-/** A compacted partition in which each record begins a segment. It has the key `user`. */
+/** A compacted partition with one record per segment, which initially contains the key `user`. */
 class Compacted {
   readonly partition: VirtualPartition
   private timestamp = 1_767_225_600_000

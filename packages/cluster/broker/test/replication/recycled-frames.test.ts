@@ -26,7 +26,7 @@ async function started() {
     intactCount += batches.filter((batch) => crcMatches(batch, 0)).length
     return append(batches, ...rest)
   }
-  /** Sends one frame, with a batch of each size for the partitions in order. */
+  /** Sends one replication frame, in which partition N has a batch of `sizes[N]` bytes. */
   const send = (...sizes: number[]): Promise<void> => {
     for (const [partition, size] of sizes.entries())
       cluster.named(1, 't', partition).produced.append(batchOf(['x'.repeat(size)]), 1, () => undefined)

@@ -19,7 +19,10 @@ describe('a list of throttled replicas', () => {
   it.each(['', 'none', ' '])('may be empty: %j', (text) => expect(list(text)).toBeNull())
 })
 
-/** The throttle of broker 1, and its session to broker 3 for partition 0. Broker 3 copies a second partition from broker 2. */
+/**
+ * Creates broker 1's throttle and its session to follower 3 for partition 0. Broker 3 also copies another partition
+ * from broker 2.
+ */
 function throttle(rates: Record<string, Record<string, string>>, text = '*') {
   const machine = createControllerMachine({ random: new SeededRandom('throttle'), properties: new Map() })
   const image = createImage()

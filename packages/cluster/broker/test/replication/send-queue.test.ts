@@ -11,7 +11,7 @@ import { CATCH_UP_WINDOW_BYTES, SendQueue, WINDOW_BYTES } from '../../src/replic
 import { SendSession } from '../../src/replication/send-session.ts'
 import { bigBatch } from '../cluster.ts'
 
-/** A leader's log in an array. Reads are answered at once, or when the test wants it. */
+/** A fake leader log backed by an array. Reads complete immediately or under the test's control. */
 class Partition {
   readonly batches: Uint8Array[] = []
   readonly late: (() => void)[] = []
@@ -23,7 +23,7 @@ class Partition {
     readVerified: (from: number, maxBytes: number, _below: number, done: Done<LogSlice>) =>
       this.read(from, maxBytes, done),
   }
-  /** Reads from disk are answered at once. */
+  /** Whether disk reads complete immediately. */
   prompt = true
   /** The first offset that is in the tail cache. */
   cachedFrom = 0

@@ -7,7 +7,7 @@ it('a follower behind a cut link leaves the ISR long before it lags too far, and
   await cluster.topic('t', [[1, 2, 3]])
   const isr = (): readonly number[] => cluster.controller.partition('t').isr.toSorted((a, b) => a - b)
   cluster.links('cut', 'b1', ['b2'])
-  // Nothing waits for it yet.
+  // The follower stays in the ISR as long as no write is waiting for it.
   await cluster.pass(12_000)
   expect(isr()).toEqual([1, 2, 3])
   expect(await cluster.produce(1, 't')).toBe(ErrorCode.NONE)

@@ -164,7 +164,7 @@ test('a dead letter partition that does not respond fails its own writes and del
   expect(errors).toEqual([ErrorCode.REQUEST_TIMED_OUT, ErrorCode.REQUEST_TIMED_OUT])
 })
 
-/** Archives offsets 0 to 2 of partition 0, with the retries of a share partition. */
+/** Archives offsets 0 to 2 of partition 0, retrying as a real share partition would. */
 function archive({ cluster, writer }: Awaited<ReturnType<typeof setUp>>) {
   type ArchiverArgs = ConstructorParameters<typeof Archiver>
   const [counts, counters] = [{ archiving: 3 }, { deadLetters: 0 }]

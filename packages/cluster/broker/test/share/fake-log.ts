@@ -38,7 +38,7 @@ export class FakeLog {
     )
   }
 
-  /** What compaction leaves of this many records. */
+  /** Appends the gap batch that compaction would leave for `count` records. */
   gap(count: number): void {
     this.add(encodeGap({ baseOffset: this.endOffset, lastOffset: this.endOffset + count - 1, leaderEpoch: 0 }))
   }
@@ -68,7 +68,7 @@ export class FakeLog {
   }
 }
 
-/** The part of a replica that share partitions use. It believes what the test has told it about the leadership. */
+/** A fake of the replica methods that share partitions use. The test sets its view of the leadership. */
 export class FakeReplica {
   readonly topic = 'jobs'
   revision = 0

@@ -19,7 +19,7 @@ export class Rig {
   readonly world = testWorld()
   readonly log = new FakeLog()
   readonly key: SharePartitionKey = { groupId: 'workers', topicId: randomUuid(this.world.random), partition: 0 }
-  /** `slow` takes a second to commit. `lossy` commits, but its responses do not arrive. */
+  /** The coordinator's behaviour. `slow` takes a second to commit, and `lossy` commits but loses its responses. */
   coordinator: 'up' | 'slow' | 'lossy' | 'away' = 'up'
   deadLetters: 'off' | 'on' | 'failing' = 'off'
   hasTopic = true

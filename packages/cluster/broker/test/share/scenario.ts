@@ -6,12 +6,12 @@ import { Rig, type RigBroker } from './rig.ts'
 
 const TYPES = ['gap', 'accept', 'release', 'reject', 'renew']
 const STATES = ['available', '', 'acknowledged', 'archiving', 'archived']
-/** Each command is followed by this much time, in which a coordinator that is up responds. */
+/** The time that passes after each command, which is enough for a healthy coordinator to respond. */
 const SETTLE_MS = 10
 
 interface Member {
   readonly reader: ShareReader
-  /** The limits of the fetch that waits for records. */
+  /** The limits of the member's pending fetch, or null if it has none. */
   waiting: AcquireLimits | null
   received: readonly AcquiredRange[]
 }
@@ -130,7 +130,7 @@ export class Scenario {
     return member
   }
 
-  /** Like a share session, a member waits until it gets records or an error. */
+  /** Tries the member's pending fetch. As in a share session, it stays pending until it gets records or an error. */
   private tryFetch(name: string): void {
     const member = this.member(name)
     const limits = member.waiting

@@ -6,8 +6,9 @@ import { Scenario } from './scenario.ts'
 const DIRECTORY = join(import.meta.dirname, 'scenarios')
 
 /**
- * A block of a transcript has explanations (#), commands, four dashes, and what happened. `0-4 #2 in [0-9]` means the records 0 to 4 in their
- * second delivery, sent in the batch with the offsets 0 to 9. MILLRACE_REWRITE=1 writes what happens now into the files.
+ * Replays a transcript. Each block has comments (#), commands, four dashes and the expected output. `0-4 #2 in [0-9]`
+ * means the second delivery of records 0 to 4, sent in the batch with offsets 0 to 9. Set MILLRACE_REWRITE=1 to update
+ * the expected output.
  */
 function replay(text: string): string {
   const scenario = new Scenario()
@@ -19,7 +20,7 @@ function replay(text: string): string {
   return `${text.trimEnd().split(/\n\n+/).map(replayBlock).join('\n\n')}\n`
 }
 
-/** The numbers of the rules are those of docs/internals/share-groups.md. */
+/** Derives a test title from a file name. Rule numbers refer to docs/internals/share-groups.md. */
 function titleOf(file: string): string {
   return file
     .replace('.txt', '')

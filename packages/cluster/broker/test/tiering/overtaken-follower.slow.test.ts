@@ -25,7 +25,7 @@ describe('a follower that local retention overtakes', () => {
     await cluster.write(120)
     await cluster.reaches(() => cluster.status.pendingSegments === 0)
     cluster.start(2)
-    // The log start passes the session while its records are read, wait in the queue, or are on their way.
+    // Advance the log start past the follower's position while its records are being read, queued or sent.
     const session = (): SendSession | undefined => leader.sessions[0] as SendSession | undefined
     while (leader.log.logStart < 170) {
       const start = leader.log.logStart

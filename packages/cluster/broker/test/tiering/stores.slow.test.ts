@@ -7,7 +7,10 @@ const tiering = (cluster: UploadingCluster, id = 1) => cluster.broker(id).tierin
 const segments = (cluster: UploadingCluster): number => cluster.keys.filter((key) => key.endsWith('.seg')).length
 
 describe.each(['segments', 'all writes'])('a full store that refuses %s', (refused) => {
-  /** It has ten segments, and two more have waited for longer than a lease. */
+  /**
+   * Creates a cluster whose store is full with ten segments. Two more have been waiting for longer than the ownership
+   * lease.
+   */
   async function filled(): Promise<UploadingCluster> {
     const cluster = await UploadingCluster.with(TIERED, { broker: { 'remote.log.owner.lease.ms': '12000' } })
     await cluster.write(21)

@@ -17,7 +17,7 @@ const BROKER = {
   'remote.log.request.timeout.ms': '1000',
 }
 
-/** Brokers with a bucket and the topic `t`. Each of its segments has two batches of two records. */
+/** A cluster with a bucket and topic `t`, whose segments each hold two batches of two records. */
 export class UploadingCluster extends VirtualCluster {
   static async with(
     topic: Settings,
@@ -79,7 +79,7 @@ export class UploadingCluster extends VirtualCluster {
   }
 
   async write(batches: number): Promise<void> {
-    // This size is below the minimum of `segment.bytes`.
+    // Configure the logs directly, because this size is below the minimum for `segment.bytes`.
     for (const id of this.running)
       for (const { log, settings } of this.broker(id).inspection.replicas() as Iterable<BrokerReplica>)
         log.configure({ ...settings.log, segmentBytes: 2500 })
@@ -87,7 +87,7 @@ export class UploadingCluster extends VirtualCluster {
       assert.equal(await this.answer((done) => this.leader.produced.append(this.batch(), -1, done)), ErrorCode.NONE)
   }
 
-  /** The broker's disk is full while its replica is larger than this. */
+  /** Makes the broker's disk appear full whenever its replica is larger than `bytes`. */
   limitDisk(id: number, bytes: number): void {
     const { disk, timers } = this.broker(id).context.world
     disk.volume = (_, done) => {

@@ -51,13 +51,13 @@ it('a transaction that holds back readers for long is reported once', () => {
     },
   ])
   expect(checkAt(100)).toEqual([])
-  // The next transaction has a time of its own.
+  // The next transaction's age is measured from its own start.
   firstOpenOffset = 9
   expect([101, 130].flatMap(checkAt)).toEqual([])
   expect(checkAt(131)).toMatchObject([{ firstOffset: 9 }])
   firstOpenOffset = 11
   expect(checkAt(132)).toEqual([])
-  // Followers leave it to the leader.
+  // Only the leader reports long transactions.
   leaderError = ErrorCode.NOT_LEADER_OR_FOLLOWER
   expect([140, 500].flatMap(checkAt)).toEqual([])
 })

@@ -29,7 +29,7 @@ it.each([0, 1, 3])('a request of a partition leader about %i transactions is ans
   addPartitions(coordinator, { ...NO_SINGLE_TRANSACTION, transactions }, ({ resultsByTransaction }) =>
     answers.push(resultsByTransaction.map(({ transactionalId }) => transactionalId)),
   )
-  // The answers come in any order.
+  // Respond in reverse, because responses may arrive in any order.
   for (const fail of failed.reverse()) fail(ErrorCode.NOT_COORDINATOR)
   expect(answers).toEqual([transactions.map(({ transactionalId }) => transactionalId)])
 })

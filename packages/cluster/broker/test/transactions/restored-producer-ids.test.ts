@@ -12,7 +12,10 @@ async function newProducerId(cluster: VirtualCluster, brokerId: number): Promise
   }
 }
 
-/** Gives the controller what a backup from before the first producer has, and starts these brokers. */
+/**
+ * Simulates restoring the controller from a backup taken before any producer ID was allocated, then starts these
+ * brokers.
+ */
 async function restore(cluster: VirtualCluster, ...brokerIds: readonly number[]): Promise<void> {
   Object.assign(cluster.controller.image, { nextProducerId: 0 })
   for (const id of brokerIds) cluster.start(id)

@@ -5,7 +5,7 @@ import type { VirtualCluster } from '../virtual-cluster.ts'
 
 const transactionalId = 'x'
 
-/** Broker 1 coordinates a producer, and `leader` leads the topic `t`. */
+/** Creates a transactional producer that broker 1 coordinates, and topic `t` led by `leader`. */
 export async function producerIn(cluster: VirtualCluster, leader: number) {
   await cluster.topic(TRANSACTION_STATE_TOPIC, [[1]])
   await cluster.topic('t', [[leader]])

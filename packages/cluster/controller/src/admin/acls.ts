@@ -14,7 +14,7 @@ import { upgradeProblem } from './outdated-nodes.ts'
 
 type FilterResult = DeleteAclsResponse['filterResults'][number]
 
-/** Creates ACLs, each independently. */
+/** Creates ACLs. Each entry succeeds or fails independently. */
 export const createAcls: AdminHandler<CreateAclsRequest, CreateAclsResponse> = (deps, { creations }, reply) => {
   const problem = upgradeProblem(deps, 'security')
   if (problem !== null) return reply({ throttleTimeMs: 0, results: creations.map(() => toResult(problem)) }, -1)

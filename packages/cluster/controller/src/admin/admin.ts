@@ -21,14 +21,16 @@ export interface Forwarded {
   readonly apiKey: number
   readonly apiVersion: number
   readonly clientId: string
-  /** Such as `User:alice`. Empty for requests of the broker itself. */
+  /** The client's principal, such as `User:alice`. Empty for the broker's own requests. */
   readonly principal: string
   readonly body: Uint8Array
 }
 
 /**
- * If `error` is not 0, `body` is empty. REQUEST_TIMED_OUT: the next controller may still apply the request. Any other error: nothing was
- * decided. After NOT_CONTROLLER the broker sends the request to the next controller.
+ * The response to a forwarded request. On an error, `body` is empty.
+ *
+ * REQUEST_TIMED_OUT means that the next controller may still apply the request. Any other error means that nothing
+ * changed. After NOT_CONTROLLER, the broker retries with the next controller.
  */
 export interface ForwardResponse {
   readonly error: ErrorCode
@@ -57,10 +59,13 @@ const HANDLERS: ReadonlyMap<number, AdminHandler<never, unknown>> = new Map<numb
   [RestoreMetadataApi.key, restoreMetadata],
 ])
 
-/** These respond from the state of the quorum and not through `Proposals.submit`, so the leadership is confirmed first. */
+/**
+ * The handlers that read the quorum's state directly, bypassing `Proposals.submit`. Leadership must be confirmed before
+ * they run.
+ */
 const ASK_QUORUM: ReadonlySet<unknown> = new Set([describeQuorum, addRaftVoter, removeRaftVoter])
 
-/** What a waiting request takes besides its body. */
+/** The estimated memory overhead of a queued request, in addition to its body. */
 const WAITING_OVERHEAD_BYTES = 512
 const NO_BODY = new Uint8Array(0)
 /** The largest response that fits into a message between nodes. */
@@ -88,7 +93,8 @@ export class Admin {
     const request = tryDecode(api, apiVersion, body)
     if (request === null) return refuse(ErrorCode.INVALID_REQUEST)
     const reply: Reply<unknown> = (response, index) => {
-      // Older releases return NOT_CONTROLLER for undecided requests, too, always with the index -1.
+      // Use index 0 to signal that a retry is safe. Older releases always send -1, even if the request may still be
+      // applied.
       if (response === null && index === NOT_APPLIED)
         return respond({ error: ErrorCode.NOT_CONTROLLER, index: 0, body: NO_BODY })
       if (response === null) return refuse(ErrorCode.REQUEST_TIMED_OUT)
@@ -96,7 +102,8 @@ export class Admin {
       if (encoded === null || encoded.length > MAX_BODY_BYTES) refuse(ErrorCode.UNKNOWN_SERVER_ERROR)
       else respond({ error: ErrorCode.NONE, index, body: encoded })
     }
-    // Nothing was decided. The error must not stop this controller, because the client would retry the request at the next one.
+    // Nothing has changed, so just fail the request. If the error stopped this controller, the client's retry would
+    // stop the next one too.
     const failed = (error: unknown): void => {
       if (error instanceof BrokenInvariant) throw error
       this.deps.log.error({ api: api.name, error }, 'the controller failed to handle a request')
@@ -124,7 +131,7 @@ export class Admin {
     refuse(ErrorCode.REQUEST_TIMED_OUT)
   }
 
-  /** Null if a value does not fit into the response. This must not stop the node either. */
+  /** Encodes a response. If a value does not fit its field, returns null instead of crashing the node. */
   private tryEncode(api: Api, version: number, response: unknown): Uint8Array | null {
     try {
       return encodeToBytes(api.response, version, response)

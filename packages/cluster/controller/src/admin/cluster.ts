@@ -11,7 +11,7 @@ import type {
 import type { QuorumReplica, QuorumStatus } from '../quorum/types.ts'
 import type { AdminHandler } from './handler.ts'
 
-/** Removes a broker from the metadata. A running broker registers again. */
+/** Removes a broker from the metadata. If it is still running, it will register again. */
 export const unregisterBroker: AdminHandler<UnregisterBrokerRequest, UnregisterBrokerResponse> = (
   deps,
   { brokerId },
@@ -81,7 +81,7 @@ function unknown(partitionIndex: number): Topics[number]['partitions'][number] {
   }
 }
 
-/** The first version with one result for all features. */
+/** The first UpdateFeatures version that returns a single result for all features. */
 const SINGLE_RESULT_SINCE = 2
 const SAFE_DOWNGRADE = 2
 

@@ -20,7 +20,7 @@ export const incrementalAlterConfigs: AdminHandler<IncrementalAlterConfigsReques
     name: resourceName,
     operations: configs.map(({ name, configOperation, value }): ConfigOperation => {
       const operation = OPERATIONS[configOperation]
-      // An unknown operation is rejected, like one without the value that it needs.
+      // Map an unknown operation to a `set` without a value, so that it is rejected as invalid.
       return operation === undefined ? { name, operation: 'set', value: null } : { name, operation, value }
     }),
   }))

@@ -13,13 +13,16 @@ export interface AdminDeps {
   readonly clock: Clock
 }
 
-/** What the handler of one request uses. */
+/** The context that is passed to the handler of one admin request. */
 export interface RequestContext extends AdminDeps {
-  /** If a decision fails, the client gets an error. */
+  /** Submits metadata changes. If one throws, the client receives an error. */
   readonly proposals: Pick<Proposals, 'submit'>
   readonly mutationQuota: MutationQuota
 }
 
-/** Gets the response of a handler when it is committed; null if another controller takes over, with the index of `ResponseCallback`. */
+/**
+ * Receives a handler's response once it is committed, or null if another controller takes over. For `index`, see
+ * `ResponseCallback`.
+ */
 export type Reply<R> = (response: R | null, index: number) => void
 export type AdminHandler<Q, R> = (deps: RequestContext, request: Q, reply: Reply<R>, version: number) => void

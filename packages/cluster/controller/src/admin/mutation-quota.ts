@@ -11,7 +11,10 @@ export interface MutationQuotasDeps {
 
 /** Who sent a forwarded request. */
 interface Sender {
-  /** Such as `User:alice`. Empty for requests of the broker itself, which have no quota, and for those of older releases. */
+  /**
+   * The client's principal, such as `User:alice`. It is empty for the broker's own requests, which have no quota, and
+   * for requests forwarded by older releases.
+   */
   readonly principal: string
   readonly clientId: string
 }
@@ -25,8 +28,8 @@ export const OVER_QUOTA: Outcome = {
 const NO_QUOTAS: ReadonlyMap<string, ClientQuota> = new Map()
 
 /**
- * Limits how many partitions clients create and delete (KIP-599). The active controller decides about all of them, so a
- * limit applies to the whole cluster.
+ * Limits the rate at which clients create and delete partitions (KIP-599). The active controller handles all such
+ * requests, so each quota is cluster-wide.
  */
 export class MutationQuotas {
   private readonly deps: MutationQuotasDeps
@@ -56,22 +59,22 @@ export class MutationQuotas {
   }
 }
 
-/** How a kind of request counts its topics. */
+/** How a request type is charged against the mutation quota. */
 export interface MutationCost<Topic> {
   countPartitions(topic: Topic): number
-  /** Whether the client understands that a topic is rejected. Other clients are only throttled after the response. */
+  /** Whether the client understands per-topic quota errors. Older clients are only throttled after the response. */
   readonly isStrict: boolean
 }
 
-/** The topics of a request that are within the quota, and the others. */
+/** A request's topics, split into those within the quota and those refused. */
 export interface Admission<Topic> {
   readonly allowed: readonly Topic[]
   readonly refused: readonly Topic[]
-  /** Call it with the outcomes of the allowed topics: those that did not change do not count. */
+  /** Call this with the outcomes of the allowed topics. Topics that were not changed are refunded. */
   complete(outcomes: readonly Outcome[]): void
 }
 
-/** What one request may still change. */
+/** The remaining mutation quota for one request. */
 export class MutationQuota {
   /** The throttle time before the client's next request. */
   throttleTimeMs = 0
@@ -83,7 +86,10 @@ export class MutationQuota {
     this.nowMs = nowMs
   }
 
-  /** Finds the topics that may change now. The one that exceeds the quota still may, so that none is too large forever. */
+  /**
+   * Selects the topics that fit into the quota. The topic that crosses the limit is still allowed, or a large topic
+   * could never be admitted.
+   */
   admit<Topic>(topics: readonly Topic[], counting: MutationCost<Topic>): Admission<Topic> {
     const { meter, nowMs } = this
     if (meter === null) return { allowed: topics, refused: [], complete: () => {} }
@@ -91,7 +97,7 @@ export class MutationQuota {
     const taken = allowed.map(counting.countPartitions)
     return {
       allowed,
-      // Once a topic is rejected, all that follow are.
+      // Once one topic is rejected, all later topics are rejected too.
       refused: topics.slice(allowed.length),
       complete: (outcomes) =>
         outcomes.forEach(({ error }, at) => {

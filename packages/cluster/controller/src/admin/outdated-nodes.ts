@@ -11,14 +11,17 @@ export function outdatedNodes(
   return nodesBelow(image, quorum.controllerLevels, levelOfFeature(feature))
 }
 
-/** The response to a request that needs this feature while a node lacks it, or null if all nodes have it. */
+/** Returns an error if any node's release lacks this feature, or null if all nodes support it. */
 export function upgradeProblem(deps: AdminDeps, feature: LevelFeature): (Outcome & { message: string }) | null {
   const outdated = outdatedNodes(deps, feature)
   if (outdated.length === 0) return null
   return { error: ErrorCode.UNSUPPORTED_VERSION, message: describeOutdatedNodes(feature, outdated) }
 }
 
-/** Refuses to protect a topic while a node would ignore that, as the next controller or as a partition leader. */
+/**
+ * Refuses to enable delete protection while any node runs an older release that would ignore it as controller or
+ * partition leader.
+ */
 export function settingsUpgradeProblem(
   deps: AdminDeps,
   configs: readonly { readonly name: string; readonly value: string | null }[],
@@ -27,7 +30,7 @@ export function settingsUpgradeProblem(
   return protects ? upgradeProblem(deps, 'deleteProtection') : null
 }
 
-/** Separates the items of a request that are possible now from those that wait for the upgrade. */
+/** Splits a request's items into those that can run now and those that require an upgrade first. */
 export function splitByUpgrade<T>(
   items: readonly T[],
   problemOf: (item: T) => Outcome | null,

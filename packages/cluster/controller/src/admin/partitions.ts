@@ -10,8 +10,8 @@ import type {
 import type { AdminHandler } from './handler.ts'
 
 /**
- * Type 0 elects preferred leaders, 1 any active replica. Null partitions are all partitions; the response then has only those that needed
- * an election.
+ * Elects leaders: type 0 is a preferred election, and type 1 may elect any active replica. A null partition list means
+ * all partitions, in which case the response lists only those that needed an election.
  */
 export const electLeaders: AdminHandler<ElectLeadersRequest, ElectLeadersResponse> = (deps, request, reply) => {
   const { electionType, topicPartitions } = request
@@ -56,7 +56,10 @@ export const alterPartitionReassignments: AdminHandler<
   })
 }
 
-/** Lists the reassignments in progress; null topics are all topics. The response waits until everything in it is committed. */
+/**
+ * Lists the ongoing reassignments of the given topics, or of all topics if the list is null. It responds only once that
+ * state is committed.
+ */
 export const listPartitionReassignments: AdminHandler<
   ListPartitionReassignmentsRequest,
   ListPartitionReassignmentsResponse

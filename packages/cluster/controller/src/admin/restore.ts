@@ -2,7 +2,7 @@ import { decodeBatch, type RestoreStep } from '@millrace/metadata'
 import type { RestoreMetadataRequest, RestoreMetadataResponse } from '@millrace/protocol'
 import type { AdminHandler } from './handler.ts'
 
-/** Only brokers send this request; they do not forward it for clients. */
+/** Restores metadata from a backup. Only brokers send this request, and they never forward it for a client. */
 export const restoreMetadata: AdminHandler<RestoreMetadataRequest, RestoreMetadataResponse> = (
   { proposals },
   request,

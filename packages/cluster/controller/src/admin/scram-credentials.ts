@@ -7,7 +7,7 @@ import { upgradeProblem } from './outdated-nodes.ts'
 
 type Upsertion = AlterUserScramCredentialsRequest['upsertions'][number]
 
-/** Kafka's numbers of the mechanisms, with their hash functions. */
+/** Maps Kafka's SCRAM mechanism codes to their names and hash functions. */
 const MECHANISMS: ReadonlyMap<number, { readonly name: ScramMechanism; readonly hash: string }> = new Map([
   [1, { name: 'SCRAM-SHA-256', hash: 'sha256' }],
   [2, { name: 'SCRAM-SHA-512', hash: 'sha512' }],
@@ -44,11 +44,13 @@ function mechanismName(mechanism: number): ScramMechanism | null {
 }
 
 /**
- * The client has salted the password, so that the password itself is never sent. Credentials of another cluster, whose password is unknown, come as
- * stored key and server key instead: both have the length of the hash, as a salted password has alone.
+ * Derives the stored key and server key from the salted password that the client sent.
+ *
+ * Credentials imported from another cluster have no known password. They carry the two keys in that field instead, and
+ * are recognised by being twice the hash length.
  */
 function deriveCredential({ mechanism, iterations, salt, saltedPassword }: Upsertion): ScramCredential {
-  // An unknown mechanism is rejected, whatever the keys are.
+  // The fallback hash does not matter, because an unknown mechanism is rejected later.
   const algorithm = MECHANISMS.get(mechanism)?.hash ?? 'sha256'
   const size = hash(algorithm, '', 'buffer').length
   if (saltedPassword.length === 2 * size)

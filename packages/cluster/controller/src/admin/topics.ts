@@ -63,7 +63,7 @@ function notCreated(name: string, problem: Outcome): NewTopicResult {
   return { ...problem, name, topicId: ZERO_UUID, partitions: -1, replicationFactor: -1, configs: new Map() }
 }
 
-/** The response has the settings of each topic only up to this number of topics, because with thousands of topics they would not fit. */
+/** A CreateTopics response omits the topic settings if it has more topics than this, because it would be too large. */
 const MAX_WITH_SETTINGS = 500
 
 function createdResult(

@@ -21,14 +21,14 @@ interface Problem {
 const REMOVAL_TIMEOUT_MS = 10_000
 
 /**
- * Makes a running controller a voter, once it has the whole metadata log. It is recorded with the address that it advertises, and not with
- * the listeners of the request, so that both agree.
+ * Promotes a running controller to voter once it has the whole metadata log. It records the address that the controller
+ * advertises, not the request's listeners, so that the two cannot disagree.
  */
 export const addRaftVoter: AdminHandler<AddRaftVoterRequest, AddRaftVoterResponse> = (deps, request, reply) => {
   const problem = requestProblem(deps, request) ?? listenersProblem(request) ?? directoryProblem(deps, request)
   if (problem !== null) return refuse(reply, problem)
   const { ackWhenCommitted: untilCommitted } = request
-  // The response must reach the client before its own timeout.
+  // Use half of the request's timeout, so that the response arrives before the client gives up.
   const timeoutMs = Math.max(0, request.timeoutMs / 2)
   const voter = toVoterId(request)
   deps.quorum.changeVoters({ kind: 'add', voter, timeoutMs, untilCommitted }, (outcome) =>
@@ -77,7 +77,10 @@ function listenersProblem({ listeners }: AddRaftVoterRequest): Problem | null {
   return { error: ErrorCode.INVALID_REQUEST, message: 'the request needs the listeners of the new controller' }
 }
 
-/** A controller that lost its log has a different directory id from the one in its meta.properties. */
+/**
+ * Detects a wrong directory ID in the request. A controller that lost its log runs with a different ID than its
+ * meta.properties has.
+ */
 function directoryProblem({ quorum }: AdminDeps, { voterId, voterDirectoryId }: Request): Problem | null {
   const running = quorum.status.learners.find(({ id }) => id === voterId)
   if (running === undefined || running.directoryId === voterDirectoryId) return null
@@ -90,7 +93,7 @@ function respond(
   { voter, outcome }: { readonly voter: VoterId; readonly outcome: ChangeOutcome },
   reply: Reply<Response>,
 ): void {
-  // Another controller gets the request.
+  // The broker will retry the request with the next controller.
   if (outcome === 'not-leader') return reply(null, -1)
   if (outcome === 'done') return reply({ throttleTimeMs: 0, errorCode: ErrorCode.NONE, errorMessage: null }, -1)
   const voters = deps.quorum.status.voters.map(({ id, directoryId }) => `${id} (${directoryId})`).join(', ')

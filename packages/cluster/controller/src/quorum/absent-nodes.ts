@@ -3,18 +3,19 @@ import type { Hello } from '@millrace/rpc'
 import { probeNode } from './probe.ts'
 
 const INTERVAL_US = 100_000
-/** After this many intervals a node that is not starting is dialed again. */
+/** The number of intervals to wait before redialing a node, unless it is just starting. */
 const PAUSE = 10
 
 export interface AbsentNodesHooks {
-  /** The controllers that are not connected, with their addresses; none if this node belongs to no cluster. */
+  /** Returns the disconnected controllers and their addresses. Empty if this node has not joined a cluster. */
   absent(): readonly { readonly id: number; readonly addresses: readonly Address[] }[]
   hello(): Hello
 }
 
 /**
- * Dials the controllers that are not connected as soon as they listen again. One of them may start with an empty disk and know no other
- * controller. It must learn of the cluster before it creates another one, and before the links reconnect, which can take seconds.
+ * Dials disconnected controllers as soon as they are listening again. A controller that restarts with an empty disk may
+ * know no peers, and must hear of this cluster before it creates a new one. The regular reconnect can take seconds,
+ * which is too slow.
  */
 export class AbsentNodes {
   readonly #world: World
@@ -30,7 +31,7 @@ export class AbsentNodes {
     this.#hooks = hooks
   }
 
-  /** To be called when a node may have become absent. */
+  /** Starts probing. Call it whenever a controller may have disconnected. */
   watch(): void {
     if (this.#isRunning || this.#isStopped) return
     this.#isRunning = true
@@ -53,7 +54,10 @@ export class AbsentNodes {
     this.watch()
   }
 
-  /** The probe is cheap while nothing listens there. A machine that does not respond at all, or whose name does not resolve, is tried less often. */
+  /**
+   * Probes an address. A refused connection is cheap to retry, but an unresponsive host or unresolvable name is probed
+   * less often.
+   */
   #probe(id: number, address: Address): void {
     const { peers, timers } = this.#world
     const rest = (intervals: number): void =>
@@ -62,7 +66,8 @@ export class AbsentNodes {
     peers.probe(address, (seen) => {
       if (seen === 'refused') this.#resting.delete(id)
       else if (seen === 'unknown') rest(PAUSE)
-      // A node that is starting on a busy machine must be dialed again as soon as it accepts the connection.
+      // Do not back off for a node that may be starting slowly. It must be redialed as soon as it can accept the
+      // connection.
       else
         probeNode(this.#world, address, this.#hooks.hello(), (responder) =>
           rest(typeof responder === 'string' ? 0 : PAUSE),

@@ -3,25 +3,26 @@ import type { VoterAddress } from '@millrace/raft'
 import { sameAddress } from './peer-link.ts'
 import type { QuorumConfig } from './types.ts'
 
-/** The maximum number of addresses kept for a controller from the reports of other nodes. */
+/** The maximum number of peer-reported addresses that are kept per controller. */
 const MAX_REPORTS = 3
 
-/** What the metadata log of this node says. */
+/** The controllers according to this node's metadata log. */
 export interface LoggedControllers {
-  /** Empty if the log does not list them yet. */
+  /** Returns the controllers that the log lists, or an empty array if it has no list yet. */
   controllers(): readonly VoterAddress[]
-  /** The ids of the first voters. */
+  /** Returns the IDs of the voters that formed the cluster. */
   initialVoters(): readonly number[]
 }
 
-/** An address that is not from the log. */
+/** A controller address from the settings or from a peer, rather than from the metadata log. */
 interface Contact extends VoterAddress {
   readonly isConfigured: boolean
 }
 
 /**
- * Decides which controllers this node dials, and where. The metadata log is the source. A node whose log is empty or stale must reach a
- * leader first, so it also has contacts: addresses from its settings and from other nodes. They are discarded as the log supersedes them.
+ * Decides which controllers this node dials, and at which addresses. The metadata log is authoritative. But a node with
+ * an empty or stale log must first reach a leader, so it also keeps contacts: addresses from its settings and from
+ * peers. These are dropped once the log supersedes them.
  */
 export class AddressBook {
   readonly #config: QuorumConfig
@@ -33,17 +34,22 @@ export class AddressBook {
     this.#log = log
   }
 
-  /** Takes the first contacts from the settings and from the broker's copy of the list. Call it once the log is open. */
+  /**
+   * Loads the initial contacts from the settings and the broker's saved controller list. Call it once the log is open.
+   */
   bootstrap(): void {
     const { nodeId, voters, known = [] } = this.#config
-    // The settings often still name the first voters. An observer may need a removed one to find the others.
+    // Skip initial voters that have been removed, which the settings often still list. An observer keeps them, because
+    // it may need them to find the current voters.
     const isRemoved = (id: number): boolean =>
       this.#isListed(nodeId) && !this.#isListed(id) && this.#log.initialVoters().includes(id)
     for (const voter of voters) if (!isRemoved(voter.id)) this.addConfigured(voter)
     for (const controller of known) if (!this.#isListed(controller.id)) this.addReported(controller)
   }
 
-  /** The controllers of the cluster. Until the log lists them, all that this node has heard of. */
+  /**
+   * The cluster's controllers. Until the log lists them, this includes every controller that this node has heard of.
+   */
   get controllers(): readonly VoterAddress[] {
     const logged = this.#log.controllers()
     if (logged.length === 0) return firstPerId([...this.#config.voters, ...this.#contacts])
@@ -56,13 +62,15 @@ export class AddressBook {
     return ids.filter((id) => id !== this.#config.nodeId)
   }
 
-  /** Whether the others may not know this node, so that it must open all connections itself. */
+  /**
+   * Whether this node is an observer. The other controllers may not know it, so it must open all connections itself.
+   */
   get isObserver(): boolean {
     const logged = this.#log.controllers()
     return (logged.length > 0 ? logged : this.#config.voters).every(({ id }) => id !== this.#config.nodeId)
   }
 
-  /** Where to dial a node, in the order of the attempts. */
+  /** Returns a node's addresses in the order in which to try them. */
   addresses(id: number): readonly Address[] {
     const aliases = this.#usesAliases ? this.#contacts.filter(({ isConfigured }) => isConfigured) : []
     const entries = [...aliases, ...this.controllers, ...this.#contacts].filter((entry) => entry.id === id)
@@ -83,8 +91,10 @@ export class AddressBook {
   }
 
   /**
-   * The log is up to date. A contact stays only as a second address of a listed controller: a reported one until that controller connects,
-   * because it may have moved, and a configured one until the log has it, because the advertised name may not resolve here.
+   * Drops the contacts that the up-to-date log supersedes. Only alternative addresses of listed controllers are kept:
+   *
+   * - a reported address until the controller connects, because it may have moved
+   * - a configured address, because the advertised name may not resolve here
    */
   discardSuperseded(isConnected: (id: number) => boolean): void {
     const logged = this.#log.controllers()
@@ -98,15 +108,18 @@ export class AddressBook {
     return this.#log.controllers().some((controller) => controller.id === id)
   }
 
-  /** Whether the settings name this node differently than it advertises itself, and so probably the others, too. */
+  /**
+   * Whether the settings use a different address for this node than it advertises. If so, they probably do for the
+   * other nodes too.
+   */
   get #usesAliases(): boolean {
     const { nodeId, address, voters } = this.#config
     return voters.some((voter) => voter.id === nodeId && !sameAddress(voter.address, address))
   }
 
   /**
-   * Whether the operator has given all controllers new addresses, including this node. The old ones must not be dialed: if the disks were
-   * restored from backups, the original cluster may still run there, with the same ids.
+   * Whether the settings give every controller, including this one, a new address. The old addresses must not be
+   * dialed: if this is a restored backup, the original cluster may still be running there with the same IDs.
    */
   #isRelocated(logged: readonly VoterAddress[]): boolean {
     const { nodeId, voters } = this.#config
@@ -124,7 +137,6 @@ function firstPerId(entries: readonly VoterAddress[]): readonly VoterAddress[] {
   return entries.filter(({ id }, at) => entries.findIndex((entry) => entry.id === id) === at)
 }
 
-/** Each address once. */
 export function distinct(addresses: readonly Address[]): readonly Address[] {
   return addresses.filter((address, at) => addresses.findIndex((other) => sameAddress(other, address)) === at)
 }

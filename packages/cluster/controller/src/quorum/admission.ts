@@ -4,16 +4,16 @@ import { type Hello } from '@millrace/rpc'
 import { describeLevelGap, supports } from '@millrace/metadata'
 import { describeConflict } from './node-ids.ts'
 
-/** What a node knows of itself when another controller connects. */
+/** The local state that decides whether another controller may connect. */
 export interface Host {
   readonly nodeId: number
   readonly address: Address
   readonly processId: Uuid
-  /** From `controller.quorum.voters`. */
+  /** The voters in `controller.quorum.voters`. */
   readonly configured: readonly VoterAddress[]
-  /** Null until it belongs to a cluster. */
+  /** The cluster ID, or null until this node joins a cluster. */
   readonly clusterId: Uuid | null
-  /** It has the log of its cluster. */
+  /** Whether this node has its cluster's metadata log. */
   readonly isMember: boolean
   /** The voters were changed by an operator. */
   readonly voterChanges: boolean
@@ -25,13 +25,14 @@ export interface Host {
 export function rejectionReason(host: Host, hello: Hello, id: number): string | null {
   if (hello.nodeId !== id)
     return `node ${hello.nodeId} responded at the address of node ${id}: check controller.quorum.voters`
-  // The address of a machine that is gone may belong to this one now.
+  // We may have dialed ourselves, if this machine has taken over a former controller's address.
   if (hello.processId === host.processId) return 'the address of another controller leads to this node itself'
   if (id === host.nodeId) return describeConflict(id, host.address, hello.address)
   if (id < 0) return `${id} is not a node id`
   if (hello.purpose !== 'raft') return `a connection for ${hello.purpose} is not for the controller quorum`
   if (!isUuid(hello.incarnationId)) return 'its directory id is invalid'
-  // Two nodes with different lists could otherwise create two clusters.
+  // Before a cluster exists, accept only configured voters. Otherwise nodes with different voter lists could form two
+  // clusters.
   if (hello.blank && !host.isMember && !host.configured.some((voter) => voter.id === id))
     return `node ${id} is not in controller.quorum.voters of node ${host.nodeId}, and neither belongs to a cluster yet`
   if (!supports(hello.version, 'voterChanges') && host.voterChanges)

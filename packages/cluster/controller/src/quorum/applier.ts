@@ -26,7 +26,10 @@ export interface ApplierDeps {
   failed(error: IoError): void
 }
 
-/** Passes snapshots and committed entries to the state machine in order, each once, and only so much in one turn. */
+/**
+ * Passes snapshots and committed entries to the state machine, in order and exactly once, limiting the work per event
+ * loop turn.
+ */
 export class Applier {
   readonly #deps: ApplierDeps
   readonly #budget: TurnBudget
@@ -34,15 +37,18 @@ export class Applier {
   #stopped = false
   #commitIndex = 0
   #loading: Timer | null = null
-  /** Entries from disk for which the last turn had no time. */
+  /** The entries that were read from disk but did not fit into the last turn's budget. */
   #read: readonly Entry[] = []
-  /** While `isLoading`, this is the index of the snapshot, which the state machine does not have yet. */
+  /** The index of the last applied entry. While `isLoading`, it is the index of the snapshot being loaded. */
   index = 0
   term = 0
   isLoading = false
   /** The voter set at `index`. */
   voterSet: VoterSet = snapshotVoterSet(null)
-  /** The payload bytes since the last snapshot. A short entry that changes many partitions counts as if it listed them, because a restart repeats that work. */
+  /**
+   * The payload bytes since the last snapshot. A small entry that changes many partitions is weighted by their number,
+   * because a restart must redo that work.
+   */
   bytesSinceSnapshot = 0
   /** The size of the last snapshot. */
   snapshotBytes = 0
@@ -58,7 +64,7 @@ export class Applier {
     this.#applyNext()
   }
 
-  /** Replaces the applied state, and a snapshot that is still loading. */
+  /** Replaces the applied state with a snapshot, abandoning any snapshot that is still loading. */
   restore(snapshot: Snapshot): void {
     const { index, term, content } = snapshot
     assert(index > this.index, 'a snapshot must be newer than the applied state')
@@ -109,7 +115,7 @@ export class Applier {
     })
   }
 
-  /** Returns the entries for which this turn has no time. */
+  /** Applies entries until this turn's budget is spent, and returns the rest. */
   #apply(entries: readonly Entry[]): readonly Entry[] {
     const { codec, listener, log } = this.#deps
     let applied = 0

@@ -18,8 +18,8 @@ import type { PeerLink } from './peer-link.ts'
 import type { QuorumConfig } from './types.ts'
 
 /**
- * For this many steps a node waits for incoming connections. The nodes of an existing cluster dial a missing controller several
- * times in this period. A paused process runs its timers before it reads what has arrived meanwhile, so one long step would not do.
+ * How many timer steps a node waits to be contacted by an existing cluster, which would dial it several times in that
+ * period. One long timer would not work, because after a process pause timers fire before pending input is read.
  */
 export const LISTENING_STEPS = 10
 export const LISTENING_STEP_US = 50_000
@@ -36,26 +36,25 @@ export interface BootstrapDeps {
   readonly connections: Connections
   readonly self: VoterId
   hello(): Hello
-  /** The node belongs to this cluster from now on. Called once. */
+  /** Called once, when this node creates or joins a cluster. */
   enter(formation: Formation, mode: JoinMode): void
-  /** The node must stop. */
+  /** Called with a fatal error that must stop the node. */
   failed(error: MillraceError): void
 }
 
 /**
- * A node that belongs to no cluster. It waits until a node of a cluster contacts it, and joins that cluster, or until it may create one. A
- * second cluster would hide the first one from all clients that start at this node, so all of these must hold:
+ * Runs a node that has no cluster yet. It joins an existing cluster if one contacts it, or else creates one. A second
+ * cluster would hide the real one from this node's clients, so creation requires all of the following:
  *
- * - All nodes of `controller.quorum.voters` are connected, and none belongs to a cluster.
- * - No node of a cluster contacts this one. Its disk may have been replaced, and its configuration may not name the controllers that were
- *   added.
- * - No other node with this node's id responds at the address that the configuration has for it. No response is required: not every node
- *   reaches itself.
+ * - All nodes in `controller.quorum.voters` are connected, and none belongs to a cluster.
+ * - No cluster has contacted this node. (Its disk may be new, and its settings may lack controllers added later.)
+ * - No other node with our ID responds at our configured address. (Silence is fine: some nodes cannot reach
+ *   themselves.)
  */
 export class Bootstrap {
   readonly #deps: BootstrapDeps
   #hasListened = false
-  /** Why there is a cluster that this node must join. */
+  /** The evidence that a cluster already exists, or null if there is none. */
   #evidence: string | null = null
   #isOver = false
   #log: Timer | null = null
@@ -84,7 +83,9 @@ export class Bootstrap {
     this.#log?.cancel()
   }
 
-  /** Creates the cluster if this node must do it, and all conditions hold. To be called when another node has connected. */
+  /**
+   * Creates the cluster if this node is responsible and all conditions hold. Call it whenever another node connects.
+   */
   createIfAllWait(): void {
     const { world, config } = this.#deps
     const voters = this.#isOver ? null : this.#voters
@@ -97,7 +98,7 @@ export class Bootstrap {
     this.#deps.enter({ clusterId, voters }, 'creates')
   }
 
-  /** A member of an existing cluster has sent its formation. */
+  /** Joins an existing cluster after one of its members has sent the cluster ID and initial voters. */
   join(formation: Formation): void {
     const { world, self } = this.#deps
     if (this.#isOver || !isUuid(formation.clusterId)) return
@@ -107,7 +108,7 @@ export class Bootstrap {
     this.#deps.enter(formation, bootstrap ? 'joins-as-voter' : 'joins-as-learner')
   }
 
-  /** A node of a cluster treats this one as one of its controllers. */
+  /** Records that a node of an existing cluster regards this node as one of its controllers. */
   recordContact({ clusterId, nodeId, controllers, purpose }: Hello): void {
     const { config, connections, world } = this.#deps
     const isMeant = purpose === 'broker' || controllers.some(({ id }) => id === config.nodeId)
@@ -120,7 +121,10 @@ export class Bootstrap {
     connections.introduce(controllers)
   }
 
-  /** The voters of the new cluster, if this node must create it now: it has the lowest id. Otherwise null. */
+  /**
+   * The new cluster's voters if this node should create it now, or else null. The voter with the lowest ID creates the
+   * cluster.
+   */
   get #voters(): readonly VoterId[] | null {
     const { config, connections, self } = this.#deps
     const ids = config.voters.map(({ id }) => id)
@@ -151,7 +155,7 @@ export class Bootstrap {
     return `waiting for all nodes of controller.quorum.voters to create a new cluster${reason}`
   }
 
-  /** The addresses in a copied configuration file lead to the node from which it comes. */
+  /** Probes our own configured address. If the configuration was copied from a running node, that node will respond. */
   #checkForDuplicateNode(done: () => void): void {
     const { config, world, connections } = this.#deps
     const own = config.voters.filter(({ id }) => id === config.nodeId).map(({ address }) => address)

@@ -21,7 +21,7 @@ export class Confirmations {
     this.#waiting.push({ term, round, done })
   }
 
-  /** To be called with every output of the machine. Calls of a leadership that has ended are dropped. */
+  /** Completes the confirmed calls, and drops those from an earlier leadership. Call it after every Raft output. */
   progressed(): void {
     if (this.#waiting.length === 0) return
     const { role, term, confirmedRound } = this.#machine.status()

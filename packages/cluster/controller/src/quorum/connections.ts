@@ -10,20 +10,20 @@ import type { QuorumConfig } from './types.ts'
 import { isLater, nestedAddresses } from './voters-codec.ts'
 
 const REJECTION_LOG_US = 10_000_000
-/** The maximum number of distinct rejections that are logged in this time. */
+/** The maximum number of distinct rejections that are logged per `REJECTION_LOG_US`. */
 const MAX_REJECTIONS = 10
 
 /** What the connections need from their node. */
 export interface ConnectionsHooks extends Omit<PeerLinkHooks, 'rejectionReason'>, LoggedControllers {
-  /** Whether this node leads, or has all that its leader has committed. */
+  /** Whether this node is the leader or has every entry that the leader has committed. */
   isLogCurrent(): boolean
   /** The reason to reject the peer that responds as node `id`; null to accept it. */
   rejectionReason(hello: Hello, id: number): string | null
-  /** The directory id with which this node votes; null if it is not a voter. */
+  /** Returns the directory ID of voter `id`, or null if that node is not a voter. */
   voterDirectory(id: number): Uuid | null
 }
 
-/** The connections to all other controllers: to those in the address book, and from those that connect by themselves. */
+/** The connections to all other controllers, both those that we dial from the address book and those that dial us. */
 export class Connections {
   readonly #world: World
   readonly #config: QuorumConfig
@@ -33,7 +33,7 @@ export class Connections {
   readonly #absentNodes: AbsentNodes
   readonly #book: AddressBook
   readonly #nodeIds: NodeIds
-  /** When the rejection of a node was logged last, by reason. */
+  /** The time at which each rejection reason was last logged. */
   readonly #rejectionsLogged = new Map<string, number>()
   #isStopped = false
 
@@ -70,7 +70,10 @@ export class Connections {
     for (const link of this.#links.values()) link.stop()
   }
 
-  /** The controllers may have changed. Other nodes may still report that after this one has stopped. */
+  /**
+   * Updates the links after the set of controllers may have changed. It can still be called after `stop`, and then does
+   * nothing.
+   */
   follow(): void {
     if (this.#isStopped) return
     if (this.#hasCurrentList) this.#book.discardSuperseded((id) => this.of(id) !== null)
@@ -89,15 +92,15 @@ export class Connections {
     return ids.map((id) => ({ id, addresses: this.#book.addresses(id) }))
   }
 
-  /** Dials these controllers, too, until the log of this node is up to date. */
+  /** Also dials these controllers until this node's log is up to date. */
   introduce(controllers: readonly ControllerAddress[]): void {
     for (const controller of nestedAddresses(controllers)) this.#book.addReported(controller)
     this.follow()
   }
 
   /**
-   * Another node has named the controllers that it knows. Their addresses may be newer than those in the log of this node. If this node is
-   * not among them, it may have been removed while it was away, and must find them to learn of it.
+   * Takes controller addresses from a peer, which may be newer than those in our log. If the list omits this node, we
+   * dial everyone on it, because we may have been removed while offline.
    */
   learn(controllers: readonly ControllerAddress[]): void {
     const { peers } = this.#book
@@ -106,8 +109,8 @@ export class Connections {
   }
 
   /**
-   * A node connects to all controllers that a member with a newer voter set names. It may not know the leader, and the leader cannot
-   * connect to it if it has a new address.
+   * Dials every controller that a peer lists if its voter set is newer. We may not know the current leader, and the
+   * leader cannot dial us if our address has changed.
    */
   #learnFrom({ controllers, voters, votersAt }: Hello): void {
     const own = this.#hooks.hello()
@@ -117,8 +120,8 @@ export class Connections {
   }
 
   /**
-   * A controller that has no connection to this one is probing it. It may have moved, and reports its address. Another node that only shares its id is not
-   * trusted.
+   * Records the address of a disconnected controller that probes us, because it may have moved. Its directory ID must
+   * match the voter's, since another node could be using its node ID.
    */
   missedBy({ nodeId: id, incarnationId, address }: Hello): void {
     if (address === null || this.of(id) !== null || this.#hooks.voterDirectory(id) !== incarnationId) return
@@ -132,7 +135,7 @@ export class Connections {
     return rejectionReason === null ? this.#linkTo(id).accept(hello, stream) : this.#refuse(id, rejectionReason)
   }
 
-  /** The node that is connected with this id, or else the voter; null if there is none. */
+  /** Returns the current owner of a node ID: the connected node, or else the voter, or else null. */
   #holderOf(id: number): Holder | null {
     const hello = this.of(id)?.hello ?? null
     const directoryId = hello?.incarnationId ?? this.#hooks.voterDirectory(id)
@@ -147,7 +150,7 @@ export class Connections {
     }
   }
 
-  /** A rejected node keeps retrying, so not every rejection is logged. */
+  /** Refuses a connection. Logging is rate-limited, because a rejected node keeps retrying. */
   #refuse(peer: number, refused: string): Refusal {
     const nowUs = this.#world.clock.monotonicUs()
     for (const [reason, atUs] of this.#rejectionsLogged)
@@ -174,7 +177,7 @@ export class Connections {
     return link === undefined || link.hello === null ? null : link
   }
 
-  /** Where a node may be reached. Its advertised name comes last, because others may not know it. */
+  /** Returns a node's known addresses. Its advertised address comes last, because that name may not resolve here. */
   addressesOf(id: number): readonly Address[] {
     const announced = this.#announcedBy(id)
     return distinct([...this.#book.addresses(id), ...(announced === null ? [] : [announced])])
@@ -193,18 +196,19 @@ export class Connections {
   }
 
   /**
-   * The controllers, with the advertised addresses of those that are connected. Two controllers that have both moved find each other
-   * through a third one.
+   * The controllers, using the advertised address of each connected one. This lets two controllers that have both moved
+   * find each other through a third.
    */
   get controllers(): readonly VoterAddress[] {
     return this.#book.controllers.map(({ id, address }) => ({ id, address: this.#announcedBy(id) ?? address }))
   }
 
-  /** The message is lost if this peer is not connected. */
+  /** Sends a frame, or drops it if the peer is not connected. */
   send(to: VoterId, frame: RaftFrame): void {
     const link = this.#links.get(to.id)
     if (link === undefined || !sameVoter(link.peer, to)) return
-    // A starting node learns the required protocol version only when it has applied its log. Older nodes may have connected before.
+    // Recheck the peer's version. A starting node learns the required version only from its log, and an older peer may
+    // have connected before that.
     if (Number(link.hello?.version) < (this.#config.oldestReader?.() ?? 0)) link.checkAgain()
     else link.send(frame)
   }
@@ -231,10 +235,10 @@ export class Connections {
     return link
   }
 
-  /** This node does not connect to that one any more, and forgets it when its connection closes. */
+  /** Stops dialing a node, and forgets it once its connection closes. */
   #release(id: number): void {
     this.#links.get(id)?.connectTo([], false)
-    // In the same turn a newer connection may replace the one that has closed.
+    // Wait until the end of the turn, because a new connection may still replace the closed one.
     this.#world.timers.endOfTurn(() => {
       if (!this.#book.peers.includes(id) && this.#links.get(id)?.isIdle === true) this.#links.delete(id)
     })

@@ -3,21 +3,24 @@ import type { Hello } from '@millrace/rpc'
 import { probeNode, isMember, type ProbeResult } from './probe.ts'
 
 export interface ControllerSearchHooks {
-  /** Whether this node is still connected to no controller. */
+  /** Returns true while this node has no connection to any controller. */
   shouldContinue(): boolean
   hello(): Hello
-  /** A controller responded. Its hello names the others. */
+  /** Called when a controller responds. Its hello lists the other controllers. */
   found(hello: Hello, address: Address): void
 }
 
 const INTERVAL_US = 500_000
 const LOG_US = 10_000_000
-/** A controller on a busy machine is found, too. The transport times out earlier where nobody responds. */
+/**
+ * A generous timeout, so that a controller on a busy machine is still found. For an unreachable host, the transport
+ * times out sooner.
+ */
 const RESPONSE_TIMEOUT_US = 10_000_000
 
 /**
- * Asks the addresses in `controller.quorum.bootstrap.servers`, one after the other, for the controllers of the cluster. These addresses have
- * no node ids, and may be those of former controllers.
+ * Discovers the controllers by querying each address in `controller.quorum.bootstrap.servers` in turn. These addresses
+ * have no node IDs, and may belong to former controllers.
  */
 export class ControllerSearch {
   readonly #world: World
@@ -34,7 +37,7 @@ export class ControllerSearch {
     this.#loggedUs = world.clock.monotonicUs()
   }
 
-  /** Continues until `stop`, but asks only while `shouldContinue` returns true. */
+  /** Starts the search. It runs until `stop`, but sends queries only while `shouldContinue` returns true. */
   start(): void {
     if (this.#addresses.length === 0) return
     if (this.#hooks.shouldContinue()) this.#query(this.#addresses[this.#next++ % this.#addresses.length] as Address)

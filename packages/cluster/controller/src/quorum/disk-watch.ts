@@ -3,11 +3,11 @@ import type { Done, Timer, World } from '@millrace/base'
 const TICK_US = 250_000
 /** An operation that takes this many ticks marks the disk as stalled. Brokers do not wait much longer for a controller. */
 const STALL_TICKS = 8
-/** A write that takes fewer ticks shows that the disk has recovered. */
+/** A write that completes in fewer ticks than this shows that the disk has recovered. */
 const FAST_TICKS = 4
-/** A stalled disk without work is tested after this many ticks. */
+/** An idle, stalled disk is probed with a test write after this many ticks. */
 const PROBE_TICKS = 8
-/** A snapshot takes several syncs. It gets this many more ticks, and one for each MiB. */
+/** The extra ticks allowed for a snapshot, which needs several syncs. One more tick is added per MiB. */
 const SNAPSHOT_TICKS = 8
 
 export interface DiskWatchHooks {
@@ -19,8 +19,8 @@ export interface DiskWatchHooks {
 }
 
 /**
- * Detects that the disk of the metadata log hangs, is very slow or is full, and that it has recovered. Time is counted in ticks, so a
- * process pause counts once.
+ * Detects when the metadata log's disk is hung, very slow or full, and when it recovers. Time is counted in ticks, so
+ * that a process pause counts as a single tick.
  */
 export class DiskWatch {
   stalled = false
@@ -40,7 +40,7 @@ export class DiskWatch {
     this.#hooks = hooks
   }
 
-  /** Wraps the callback of a write to the log that begins now. */
+  /** Wraps the callback of a log write to time it. */
   write(done: Done<void>): Done<void> {
     const beganAt = this.#ticks
     return this.#watch<void>(STALL_TICKS, (error) => {
@@ -50,12 +50,15 @@ export class DiskWatch {
     })
   }
 
-  /** Wraps the callback of a read of the log. A fast one proves nothing, because it may come from a cache. */
+  /**
+   * Wraps the callback of a log read to time it. A fast read does not count as recovery, because it may come from a
+   * cache.
+   */
   read<T>(done: Done<T>): Done<T> {
     return this.#watch(STALL_TICKS, done)
   }
 
-  /** Wraps the callback of the write of a snapshot. */
+  /** Wraps the callback of a snapshot write to time it. */
   snapshot(bytes: number, done: Done<void>): Done<void> {
     return this.#watch(STALL_TICKS + SNAPSHOT_TICKS + Math.floor(bytes / 2 ** 20), done)
   }

@@ -4,16 +4,16 @@ import { distinct } from './address-book.ts'
 import { probeNode, isMember } from './probe.ts'
 
 export interface DuplicateNodeHooks {
-  /** That of this node. */
+  /** This node's hello message. */
   readonly hello: Hello
   found(address: Address, duplicate: Hello): void
-  /** All have responded, or will not. */
+  /** Called when every probe has been answered or has failed. */
   done?(): void
 }
 
 /**
- * Looks for another process with this node's id, which belongs to a cluster, at the addresses that configuration and log have for this node.
- * With a copied configuration file or disk they lead to the node from which the copy was made; usually they lead to this process.
+ * Probes this node's own configured and logged addresses for another cluster member with the same node ID. They
+ * normally lead to this process. If the configuration or disk was copied, they lead to the original node.
  */
 export function findDuplicateNode(world: World, addresses: readonly Address[], hooks: DuplicateNodeHooks): void {
   const { nodeId, processId } = hooks.hello

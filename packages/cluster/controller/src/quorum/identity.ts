@@ -10,25 +10,28 @@ import {
   type VoterId,
 } from '@millrace/base'
 
-/** The cluster id and the first voters. Every member stores them and sends them to members that are still empty. */
+/** The cluster ID and the initial voters. Every member stores them, and sends them to members that have no data yet. */
 export interface Formation {
   readonly clusterId: Uuid
   readonly voters: readonly VoterId[]
 }
 
 /**
- * The identity of this node in the quorum. The file is written after the first write to the Raft log and before the first message. So if
- * the file exists and the log is empty, the log has lost its content.
+ * This node's identity in the quorum. Its file is written after the first Raft log write and before the first message
+ * is sent. An identity file with an empty log therefore means that the log was lost.
  */
 export interface Identity {
   /** The id of the metadata directory, or a new one that was created when the Raft log had lost data. */
   readonly directoryId: Uuid
   readonly clusterId: Uuid
-  /** Null if this node lost it and joined the quorum again. */
+  /** The cluster ID and initial voters, or null if this node lost them and rejoined the quorum. */
   readonly formation: Formation | null
   /** The directory of the Raft log, in the quorum's directory. A new identity starts with a new log. */
   readonly store: string
-  /** The identities that lost data, the oldest first. Their logs are kept until this one has the log of a leader. */
+  /**
+   * This node's earlier identities that lost data, oldest first. Their logs are kept until the node has caught up with
+   * a leader.
+   */
   readonly former?: readonly FormerIdentity[]
 }
 
@@ -57,7 +60,7 @@ export function readIdentity(disk: Disk, directory: string, done: Done<IdentityR
 export function writeIdentity(disk: Disk, directory: string, identity: Identity, done: Done<void>): void {
   const { directoryId, clusterId, formation, store, former = [] } = identity
   const fields = { version: VERSION, directoryId, clusterId, formation, store, checksum: computeChecksum(identity) }
-  // Older releases check `checksum` and ignore these.
+  // `former` has its own checksum, because older releases verify `checksum` without knowing that field.
   const more = former.length > 0 && { former, formerChecksum: crc32(JSON.stringify(former)) }
   const text = `${JSON.stringify({ ...fields, ...more }, null, 2)}\n`
   replaceSmallFile(disk, directory, NAME, new TextEncoder().encode(text))(done)
@@ -80,7 +83,10 @@ function parse(content: Uint8Array): IdentityResult {
   return value['checksum'] === computeChecksum(identity) ? { kind: 'read', identity } : { kind: 'damaged' }
 }
 
-/** The checksum detects damaged ids: with another directory id the node would not be accepted, or could vote as another voter. */
+/**
+ * Computes the identity file's checksum. With an undetected corrupt directory ID, the node would be rejected or could
+ * vote as another voter.
+ */
 function computeChecksum({ directoryId, clusterId, formation, store }: Identity): number {
   return crc32(JSON.stringify([directoryId, clusterId, formation, store]))
 }
@@ -95,7 +101,7 @@ function parseFormation(value: unknown): Formation | undefined {
   return { clusterId: value['clusterId'], voters }
 }
 
-/** A damaged list is treated as empty: its directories stay on the disk. */
+/** Parses the former identities. A damaged list is treated as empty, which only leaves their directories on disk. */
 function parseFormer({ former, formerChecksum }: Readonly<Record<string, unknown>>): Pick<Identity, 'former'> {
   if (!Array.isArray(former) || formerChecksum !== crc32(JSON.stringify(former))) return {}
   const isFormer = (one: unknown): one is FormerIdentity =>

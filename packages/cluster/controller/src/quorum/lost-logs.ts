@@ -1,9 +1,12 @@
 import { ACCEPT_DAMAGED_LOG, type Disk, MillraceError, replaceSmallFile } from '@millrace/base'
 
-/** The file in the metadata directory of a node that has led alone in parallel with the real quorum. Its log must never be used again. */
+/**
+ * The marker file of a node that acted as sole leader while the real quorum was also running. Its log must never be
+ * used again.
+ */
 export const DIVERGED = 'diverged'
 
-/** The operator's step that puts a damaged log back into use. */
+/** Returns the instructions with which an operator can accept a damaged log. */
 export function acceptDamageHint(store: string): string {
   return (
     `stop this node, create the empty file ${store}/${ACCEPT_DAMAGED_LOG}, and start it again. ` +

@@ -56,7 +56,7 @@ export class MemberLog {
     return this.#store.waitsForSpace
   }
 
-  /** Lets applied entries be removed from memory. */
+  /** Allows the in-memory copies of applied entries to be freed. */
   forget(appliedIndex: number): void {
     this.#tail.shrinkTo(this.#maxTailBytes, appliedIndex)
   }

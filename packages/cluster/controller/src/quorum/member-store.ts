@@ -31,7 +31,10 @@ import { snapshotHeader, snapshotVoterSet, type Snapshot, type SnapshotHeader } 
 import { planStart, type StartPlan } from './start-plan.ts'
 import type { QuorumConfig } from './types.ts'
 
-/** For this many steps a node listens before it gives up. The others dial a machine that was down only once a second. */
+/**
+ * How many timer steps a node waits to be contacted before it gives up. Peers dial a machine that was down only once a
+ * second.
+ */
 const CONTACT_STEPS = 40
 
 type Outcome<T> = (error: IoError | MillraceError | null, value: T) => void
@@ -61,7 +64,10 @@ export class MemberStore {
     return this.#log as MemberLog
   }
 
-  /** Reads everything. Returns the identity of this node; null if it has none yet and must wait. */
+  /**
+   * Loads the identity, log and snapshot. The result is this node's identity, or null if it has none yet and must wait
+   * for a cluster.
+   */
   open(done: Outcome<Identity | null>): void {
     const { disk } = this.#world
     const { directory } = this.#config
@@ -83,8 +89,8 @@ export class MemberStore {
       mark === null ? readIdentity(disk, directory, steps(loadSnapshot)) : done(divergedError(directory), null),
     )
     const read = steps(() => readSmallFile(disk, `${directory}/${DIVERGED}`, check))
-    // Directories are synced because a power failure removes new files and directories with all their content until their parent is synced, and a
-    // voter would forget its votes. The process that created the names may have been killed before it synced them.
+    // Sync the directories, because the process that created them may have been killed before doing so. A power failure
+    // would then remove their contents, and a voter would forget its votes.
     const named = steps(() => disk.syncDir(directory, read))
     disk.mkdir(
       directory,
@@ -107,19 +113,19 @@ export class MemberStore {
     )
   }
 
-  /** The directory of the log that lost data, as long as it is kept. */
+  /** The directory of a former log that lost data, or null if none is being kept. */
   get keptLog(): string | null {
     const store = this.#identity?.former?.[0]?.store
     return store === undefined ? null : this.#storePath(store)
   }
 
-  /** Another node has connected while this store opens. */
+  /** Called when another node connects while this store is still opening. */
   contactedBy({ clusterId, voters }: Hello): void {
     const config = this.#config
     this.#wasContacted ||= clusterId === config.clusterId && voters.some(({ id }) => id !== config.nodeId)
   }
 
-  /** This node has the log of a leader, which has everything that was committed. So the logs that lost data are not needed any more. */
+  /** Deletes the former logs that lost data. They are no longer needed once this node has caught up with a leader. */
   caughtUp(): void {
     const former = this.#identity?.former ?? []
     if (this.#identity === null || former.length === 0) return
@@ -129,7 +135,7 @@ export class MemberStore {
     log.info({ former }, 'this node has the metadata log again: the log that lost data is deleted')
     const removeFrom = (at: number): void => {
       const store = former[at]?.store
-      // After a failure the next start retries.
+      // Errors are ignored, because the cleanup is retried after the next start.
       if (store === undefined) writeIdentity(disk, this.#config.directory, identity, () => {})
       else disk.remove(this.#storePath(store), () => void (this.#closed || removeFrom(at + 1)))
     }
@@ -142,7 +148,7 @@ export class MemberStore {
     else this.#log.close(done)
   }
 
-  /** The snapshot that the node starts from. It is returned once, so that its content does not stay in memory. */
+  /** Hands over the startup snapshot. It is returned only once, so that its memory can be freed. */
   takeSnapshot(): Snapshot | null {
     const snapshot = this.#unapplied
     this.#unapplied = null
@@ -162,14 +168,14 @@ export class MemberStore {
       snapshotTerm: this.snapshot?.term ?? 0,
       voterSet: snapshotVoterSet(this.snapshot),
       voterEntries: voterEntries.filter((entry) => entry.index > index),
-      // An identity that lost data is replaced at the start, see `planStart`. So this one may vote.
+      // This identity may always vote, because `planStart` has already replaced any identity that lost data.
       mayVote: true,
     }
   }
 
   /**
-   * A node that seems to be the only voter and cannot continue waits for incoming connections first: its cluster may have grown, and only the lost log recorded
-   * that.
+   * Decides how to start. An apparent sole voter that lost its log first waits for incoming connections, because the
+   * lost log may have been its only record that the cluster has grown.
    */
   #decide(identity: IdentityResult, done: Outcome<Identity | null>, stepsLeft = CONTACT_STEPS): void {
     if (this.#closed) return
@@ -184,7 +190,10 @@ export class MemberStore {
     return !this.#wasContacted && [...voters, ...known].every(({ id }) => id === nodeId) && voters.length > 0
   }
 
-  /** Restores the former identity if the operator has accepted its damaged log, and no leader has reached the new one. */
+  /**
+   * Reverts to the former identity if the operator has accepted its damaged log and no leader has contacted the new
+   * identity.
+   */
   #returnIfAccepted(stored: IdentityResult, otherwise: () => void, done: Outcome<Identity | null>): void {
     const steps = chain(done)
     const [first, ...unused] = stored.kind === 'read' ? (stored.identity.former ?? []) : []
@@ -234,7 +243,10 @@ export class MemberStore {
     else ready(null, undefined)
   }
 
-  /** Starts a new identity with the newest snapshot, which has only committed state. The old log stays: it may be the last copy. */
+  /**
+   * Starts a new identity from the newest snapshot, which holds only committed state. The old log is kept, because it
+   * may be the last copy.
+   */
   #rejoin(
     { clusterId, formation, reason }: { clusterId: Uuid; formation: Formation | null; reason: string },
     old: Identity | null,
@@ -284,8 +296,8 @@ export class MemberStore {
   }
 
   /**
-   * After a crash between the fetch of a snapshot and the restart of the log, the log does not reach the snapshot. Then the log is
-   * restarted after it.
+   * Restarts the log after the snapshot if it ends before it. That happens after a crash between fetching a snapshot
+   * and resetting the log.
    */
   #alignWithSnapshot(identity: Identity, done: Outcome<Identity | null>): void {
     const steps = chain(done)
@@ -303,7 +315,10 @@ export class MemberStore {
     this.#waitForSpace<void>((written) => writeIdentity(this.#world.disk, directory, identity, written))(done)
   }
 
-  /** Waits while the disk is full, until this store is closed. If the node stopped instead, it could not free any space. */
+  /**
+   * Retries a call while the disk is full, until this store is closed. The node keeps running so that it can still free
+   * space.
+   */
   #waitForSpace<T>(call: (done: Done<T>) => void): (done: Done<T>) => void {
     const { log, timers } = this.#world
     let logged = false

@@ -23,9 +23,9 @@ import { SoleVoter } from './sole-voter.ts'
 import type { QuorumConfig, QuorumListener } from './types.ts'
 import { flatAddresses } from './voters-codec.ts'
 
-/** While there is no leader, this is logged at this interval. */
+/** How often a warning is logged while the quorum has no leader. */
 const LEADERLESS_LOG_US = 10_000_000
-/** After a start, when a majority is connected, a member starts an election within this time. */
+/** At startup, a member begins an election within this time of connecting to a majority. */
 const FIRST_ELECTION_US = 100_000
 
 export interface MemberDeps {
@@ -33,7 +33,7 @@ export interface MemberDeps {
   readonly config: QuorumConfig
   readonly listener: QuorumListener
   readonly identity: Identity
-  /** The ids of the first voters. */
+  /** The IDs of the voters that formed the cluster. */
   readonly initialVoters: readonly number[]
   readonly store: MemberStore
   readonly files: SnapshotFiles
@@ -44,7 +44,10 @@ export interface MemberDeps {
   failed(error: IoError | MillraceError): void
 }
 
-/** A node that belongs to a cluster: its Raft machine, and what follows for it when other controllers come and go. */
+/**
+ * A controller that belongs to a cluster. It runs the Raft state machine and reacts to other controllers connecting and
+ * disconnecting.
+ */
 export class Member {
   readonly driver: RaftDriver
   readonly #deps: MemberDeps
@@ -93,7 +96,10 @@ export class Member {
     })
   }
 
-  /** `early` are the messages that arrived while the node entered its cluster; null if it belonged to one when its process started. */
+  /**
+   * Starts the member. `early` holds the messages received while it was joining, or is null if it already belonged to
+   * the cluster at startup.
+   */
   start(early: readonly { readonly from: VoterId; readonly frame: RaftFrame }[] | null): void {
     const { connections, config } = this.#deps
     this.driver.start()
@@ -121,7 +127,7 @@ export class Member {
     return this.#soleVoter.isAlone
   }
 
-  /** Transfers the leadership to another node. Waits for that one, at most for an election timeout. */
+  /** Transfers leadership to another node, and waits up to one election timeout for it to take over. */
   handOver(done: () => void): void {
     const { world, config } = this.#deps
     this.#isEnding = true
@@ -143,7 +149,8 @@ export class Member {
 
   peerConnected(link: PeerLink): void {
     this.contactedBy(link.hello as Hello)
-    // Always sent, because the peer may be empty, and may have connected while this node still was.
+    // Always send the cluster ID and initial voters. The peer may have no data yet, and may have connected before this
+    // node joined.
     this.#sendFormation(link)
     this.driver.membersChanged()
     this.#startFirstElection()
@@ -184,7 +191,7 @@ export class Member {
     return members.map((link) => link.peer as VoterId)
   }
 
-  /** A peer that sends messages has joined the cluster, even if its hello indicated that it had not. */
+  /** Marks a peer as joined once it sends Raft messages, even if its hello said otherwise. */
   #peerHasJoined(from: VoterId): void {
     const link = this.#deps.connections.of(from.id)
     if (link?.hello?.blank !== true) return
@@ -192,7 +199,10 @@ export class Member {
     this.driver.membersChanged()
   }
 
-  /** After a start, when a majority is connected, an election begins after a short random delay, and not after the timeout. */
+  /**
+   * Starts the first election after a short random delay once a majority is connected, instead of waiting for the
+   * election timeout.
+   */
   #startFirstElection(): void {
     const { world } = this.#deps
     const { voters } = this.driver.status
@@ -204,7 +214,9 @@ export class Member {
     })
   }
 
-  /** Without a leader of the quorum the cluster cannot change its metadata. So missing controllers are logged repeatedly. */
+  /**
+   * Periodically logs the missing controllers while there is no leader, because the metadata cannot change until then.
+   */
   #logLeaderless(): void {
     const { world, store } = this.#deps
     this.#leaderlessLog = world.timers.after(LEADERLESS_LOG_US, () => {
@@ -216,7 +228,10 @@ export class Member {
     })
   }
 
-  /** An operator who has only edited the files would count on a vote that this node does not have. */
+  /**
+   * Warns if the settings list this node as a voter but the metadata log does not. Editing the files alone does not
+   * give it a vote.
+   */
   #warnIfUnlisted(): void {
     const { world, config } = this.#deps
     const { controllers } = this.driver
@@ -230,7 +245,10 @@ export class Member {
     )
   }
 
-  /** Its entries may have the same indexes and terms as others of the real quorum, so Raft could not repair this log. */
+  /**
+   * Stops a node whose log has diverged from the real quorum. Raft cannot repair it, because different entries may have
+   * the same index and term.
+   */
   #stopDiverged(peer: number): void {
     const { world, config } = this.#deps
     world.log.error({ peer }, `controller ${peer} knows voters that this node has never had: stopping`)
@@ -238,7 +256,10 @@ export class Member {
     markDiverged(world.disk, config.directory, (error) => this.#deps.failed(error))
   }
 
-  /** Two processes with the same disk would vote twice. The one that started later stops. */
+  /**
+   * Stops this node if another is already running with a copy of its disk, because the same voter could otherwise vote
+   * twice.
+   */
   #stopIfCopied(): void {
     const { world, config, connections } = this.#deps
     const { nodeId, address } = config

@@ -3,13 +3,13 @@ import type { Hello } from '@millrace/rpc'
 import { probeNode, type ProbeResult } from './probe.ts'
 import { NOT_OPEN_YET, sameAddress } from './peer-link.ts'
 
-/** The node that has a node id: the one that is connected with it, or else the voter. */
+/** The current owner of a node ID: the node that is connected under it, or else the voter with that ID. */
 export interface Holder {
   readonly directoryId: Uuid
-  /** Null if it is unknown. */
+  /** The owner's process ID, or null if unknown. */
   readonly processId: string | null
   readonly address: Address | null
-  /** Its other addresses: other nodes may not be able to resolve its advertised name. */
+  /** Alternative addresses, in case the advertised name does not resolve. */
   readonly aliases?: readonly Address[]
   readonly isConnected: boolean
 }
@@ -20,21 +20,26 @@ interface ProbeRecord {
   readonly other: string
   readonly result: 'asking' | 'lives' | 'silent' | 'gone'
   readonly atUs: number
-  /** Since when the holder accepts connections and does not respond; null if it responded, or is gone. */
+  /** Since when the ID's owner has accepted connections without responding. Null if it responded or is gone. */
   readonly silentSinceUs: number | null
 }
 
 /** How long a probe result is valid. */
 const VALID_US = 3_000_000
-/** The same if a holder without a connection is gone. The other node may try several addresses where nobody responds before it reconnects. */
+/**
+ * How long a probe result is valid if the ID's owner is gone. It is longer because the new node may try several dead
+ * addresses before it reconnects.
+ */
 const GONE_US = 30_000_000
-/** A paused process may resume. After this time it is treated as gone. */
+/** How long an unresponsive node keeps its ID, in case it is only paused. */
 const SILENCE_US = 120_000_000
 
 /**
- * Keeps two running nodes from sharing a node id, as after a copy of a configuration file or of a disk. Without it they would take the
- * connections and the vote from each other repeatedly. The node that has the id keeps it as long as it responds at its address. Once it
- * does not, another one takes its place: the same node with a new disk, or at another address.
+ * Prevents two running nodes from sharing a node ID, as after copying a configuration file or a disk. They would keep
+ * stealing each other's connections and vote.
+ *
+ * The current owner keeps the ID as long as it responds at its address. After that, another process may take over, such
+ * as the same node with a new disk or address.
  */
 export class NodeIds {
   readonly #world: World
@@ -46,7 +51,7 @@ export class NodeIds {
     this.#hello = hello
   }
 
-  /** The reason to reject a node that connects, because another one has its node id; null to accept it. */
+  /** Returns a reason to reject a connecting node if its node ID is already in use, or null to accept it. */
   rejectionReason(hello: Hello, holder: Holder | null): string | null {
     const { nodeId: id } = hello
     if (holder === null || holder.address === null || isSameNode(hello, holder)) return null
@@ -85,7 +90,10 @@ export class NodeIds {
     })
   }
 
-  /** Calls `done` with the holder as soon as it is found, or else with what is at its own address: an alias may belong to anybody by now. */
+  /**
+   * Probes all addresses of the ID's owner, and calls `done` as soon as it is found. Otherwise reports the result from
+   * its main address, because an alias may now belong to another node.
+   */
   #probeAllAddresses(hello: Hello, holder: Holder, done: (responder: ProbeResult) => void): void {
     const addresses = [holder.address as Address, ...(holder.aliases ?? [])]
     let left = addresses.length
@@ -108,7 +116,7 @@ function describeUnresponsive(id: number, holder: Address): string {
   )
 }
 
-/** Describes which two nodes have the same id, and what to do. */
+/** Builds the error message for two nodes with the same ID. */
 export function describeConflict(id: number, holder: Address, other: Address | null): string {
   const second = other === null ? 'another node' : `the one at ${formatAddress(other)}`
   return (
@@ -117,11 +125,12 @@ export function describeConflict(id: number, holder: Address, other: Address | n
   )
 }
 
-/** Whether this is the holder after a broken connection or a restart. */
+/** Whether the connecting node is the ID's current owner, reconnecting or restarted. */
 function isSameNode({ incarnationId, processId, address }: Hello, holder: Holder): boolean {
   if (incarnationId !== holder.directoryId) return false
   if (processId === null || processId === holder.processId) return true
-  // The process of the holder has exited if its connection closed. Then only a copy of its disk would be at another address.
+  // A new process counts as a restart only if the old connection is closed and the address is unchanged. At another
+  // address, it could be a copy of the disk.
   return !holder.isConnected && sameAddress(address, holder.address)
 }
 
@@ -129,7 +138,8 @@ function isHolder(responder: ProbeResult, other: Hello, { directoryId, processId
   if (responder === null || typeof responder === 'string') return false
   if (responder.nodeId !== other.nodeId || responder.incarnationId !== directoryId) return false
   if (responder.processId === null) return true
-  // The one that connects may be there itself: the configuration may use a different name for it than it advertises.
+  // The probe may have reached the connecting node itself, if the configuration uses a different name for it than it
+  // advertises.
   return responder.processId !== other.processId && (processId === null || responder.processId === processId)
 }
 

@@ -28,35 +28,37 @@ export interface PeerLinkHooks {
  * change.
  */
 export const NOT_OPEN_YET = 'the quorum is not open yet'
-/** The reason for a rejection by a node that is stopping. Other nodes compare this text, too. */
+/** The rejection reason of a node that is stopping. Other nodes match this exact text, so it must not change. */
 export const STOPPING = 'the controller is stopping'
 
 const FIRST_DELAY_US = 50_000
 const MAX_DELAY_US = 1_000_000
-/** For the node that connects only if the other one does not. */
+/** How long the passive side of a link waits for its peer before dialing itself. */
 const FALLBACK_DELAY_US = 4_000_000
 const MAX_WARNINGS = 10
 
 /**
- * The connection to one other controller. Its address in the metadata log may be stale, and so may that in the configuration, so both are
- * tried. Usually the node with the lower id connects, so that there is only one connection between two nodes. After a failure it retries
- * after 50 ms, and later at up to one second. The other node connects only after two to four seconds without a connection: the first one may
- * not know it, or not its current address. A new connection from the same node replaces the old one, which must be broken.
+ * The connection to one other controller. Both its logged and its configured address are tried, because either may be
+ * stale.
+ *
+ * The node with the lower ID normally dials, so that each pair has one connection, retrying with a backoff from 50 ms
+ * to 1 s. The other node dials only after 2 to 4 s without a connection, in case its peer does not know it or its
+ * address. A new connection from the same node replaces the old one, which is assumed to be broken.
  */
 export class PeerLink {
   readonly id: number
   readonly #world: World
   readonly #hooks: PeerLinkHooks
-  /** Where the peer may be reached; tried in turn. None if only the peer can connect. */
+  /** The peer's addresses, which are tried in turn. Empty if we wait for the peer to dial us. */
   #addresses: readonly Address[] = []
-  /** This node connects at once, and not only if the peer does not. */
+  /** Whether this node dials immediately, instead of first waiting for the peer to dial. */
   #eager = false
   #stream: PeerStream | null = null
   #hello: Hello | null = null
   #failures = 0
   #retry: Timer | null = null
   #stopped = false
-  /** The attempts since the peer was connected last, at all addresses. */
+  /** The number of connection attempts, across all addresses, since the peer was last connected. */
   #attempts = 0
   readonly #warnings = new Set<string>()
 
@@ -85,7 +87,7 @@ export class PeerLink {
     if (this.#hello !== null) this.#hello = { ...this.#hello, blank: false }
   }
 
-  /** Connects to the peer at one of these addresses from now on. Without any it leaves that to the peer. */
+  /** Sets the addresses at which to dial the peer. With an empty list, waits for the peer to dial. */
   connectTo(addresses: readonly Address[], eager: boolean): void {
     const isSame =
       addresses.length === this.#addresses.length && addresses.every((one, at) => sameAddress(one, this.#addresses[at]))
@@ -106,14 +108,14 @@ export class PeerLink {
     if (this.#stopped) return { refused: STOPPING }
     this.#drop('a newer connection of this node replaces it')
     this.#stream = stream
-    // The hello must be sent before other messages, so the link is up only after this call has returned.
+    // Defer bringing the link up, because our hello is sent when this call returns and must precede all other messages.
     this.#world.timers.endOfTurn(() => {
       if (this.#stream === stream) this.#becomeUp(hello)
     })
     return { hello: Hello.encode(this.#hooks.hello()), handler: this.#handler(stream) }
   }
 
-  /** The message is lost if the peer is not connected. Raft resends what matters. */
+  /** Sends a frame, or drops it if the peer is not connected. Raft resends anything that it still needs. */
   send(frame: RaftFrame): void {
     if (this.#hello !== null) this.#stream?.send(RaftFrame.encode(frame))
   }
@@ -193,7 +195,7 @@ export class PeerLink {
     else this.#hooks.frame(this, frame)
   }
 
-  /** A message that arrived in the same turn as the connection. */
+  /** Delivers a message that was deferred because it arrived in the same turn as its connection. */
   #later(stream: PeerStream, frame: RaftFrame): void {
     if (stream === this.#stream && this.#hello !== null) this.#hooks.frame(this, frame)
   }

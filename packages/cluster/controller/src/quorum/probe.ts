@@ -2,12 +2,15 @@ import type { Address, World } from '@millrace/base'
 import { Hello } from '@millrace/rpc'
 import { decodeHello, NOT_OPEN_YET, STOPPING } from './peer-link.ts'
 
-/** How long to wait for a response. */
 const RESPONSE_TIMEOUT_US = 2_000_000
 
 /**
- * What responds at an address: the hello of a controller; `unclear` if it is starting or stopping; `silent` if
- * connections are accepted and nobody responds, as during a process pause; else null.
+ * The result of probing an address:
+ *
+ * - a hello, if a controller responded
+ * - `unclear`, if the node is starting or stopping
+ * - `silent`, if it accepts connections but does not respond, as during a process pause
+ * - null otherwise
  */
 export type ProbeResult = Hello | 'unclear' | 'silent' | null
 
@@ -16,7 +19,7 @@ export function isMember(responder: ProbeResult): responder is Hello {
   return responder !== null && typeof responder !== 'string' && !responder.blank
 }
 
-/** Probes which node is at an address. That node learns the identity of this one from its hello. */
+/** Finds out which node is at an address. The probe also sends our hello, so that node learns who we are. */
 // oxlint-disable-next-line max-params -- the last one has a default.
 export function probeNode(
   world: World,

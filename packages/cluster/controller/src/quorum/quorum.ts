@@ -43,18 +43,19 @@ export function createQuorum(world: World, config: QuorumConfig, listener: Quoru
 }
 
 /**
- * One member of the controller quorum:
+ * One member of the controller quorum. Its phases are:
  *
- *   loading ──▶ waiting ──▶ beginning ──▶ running
- *      │  no identity │ creates or joins     ▲
- *      │              │ a cluster            │
- *      └──────────────┴──────────────────────┘ has an identity
+ * - with a stored identity: loading → running
+ * - without one: loading → waiting → beginning (creates or joins a cluster) → running
  *
- * A waiting member (`Bootstrap`) has no Raft machine, a running one (`Member`) has. A new cluster is created when all configured voters are
- * connected and waiting, and there is no sign of an existing cluster. Then the one with the lowest id writes the first entry, with the id of the cluster
- * and the (id, directory id) of every voter, and sends it to the others. Each of them writes the same entry before it sends any other
- * message, so from then on the cluster survives the loss of a minority, even of the first node. See `planStart` for who may vote afterwards.
- * A node that is not configured as a voter joins an existing cluster as an observer, until an operator makes it a voter.
+ * A waiting member (`Bootstrap`) has no Raft state machine, while a running one (`Member`) does.
+ *
+ * A cluster is created once all configured voters are connected and waiting, with no sign of an existing cluster. The
+ * voter with the lowest ID writes the first entry, which holds the cluster ID and each voter's node and directory IDs,
+ * and sends it to the others. They write the same entry before sending anything else, so the cluster then survives the
+ * loss of any minority. See `planStart` for who may vote afterwards.
+ *
+ * A node that is not a configured voter joins as an observer until an operator promotes it.
  */
 class QuorumNode implements Quorum {
   readonly #world: World
@@ -66,10 +67,10 @@ class QuorumNode implements Quorum {
   readonly #fetch: SnapshotFetcher
   readonly #times: ReplicaTimes
   #phase: 'created' | 'loading' | 'waiting' | 'beginning' | 'running' | 'stopping' | 'stopped' = 'created'
-  /** Distinguishes this process from an earlier one, and from one with a copy of its disk. */
+  /** Distinguishes this process from earlier runs of the node, and from a process that runs on a copy of its disk. */
   readonly #processId: Uuid
   #identity: Identity | null = null
-  /** Null if this node belonged to a cluster when it started. */
+  /** Handles creating or joining a cluster. Null if this node already had one at startup. */
   #bootstrap: Bootstrap | null = null
   /** Null until this node belongs to a cluster. */
   #member: Member | null = null
@@ -123,7 +124,7 @@ class QuorumNode implements Quorum {
     const { controllers } = this
     const initialVoters = this.#initialVoters
     if (this.#member?.driver.status.isStatic ?? true) return false
-    // Older releases drop the mark, so its absence alone proves nothing.
+    // Compare the voters as well, because older releases drop the `isStatic` flag even if nothing has changed.
     return controllers.length !== initialVoters.length || controllers.some(({ id }) => !initialVoters.includes(id))
   }
 
@@ -235,12 +236,12 @@ class QuorumNode implements Quorum {
 
   // Connections.
 
-  /** The ids of the first voters. A node that has lost that record assumes those of its settings. */
+  /** The IDs of the voters that formed the cluster. If that record was lost, falls back to the configured voters. */
   get #initialVoters(): readonly number[] {
     return (this.#identity?.formation ?? this.#config).voters.map(({ id }) => id)
   }
 
-  /** For the decision whether to accept another controller. */
+  /** The local state that decides whether another controller may connect. */
   get #host(): Host {
     const { nodeId, address, voters: configured, oldestReader } = this.#config
     return {
@@ -260,7 +261,8 @@ class QuorumNode implements Quorum {
     if (this.#phase === 'waiting') this.#bootstrap?.recordContact(hello)
     else this.#connections.missedBy(hello)
     this.#member?.contactedBy(hello)
-    // A node without a cluster has no snapshots, but others may probe its identity.
+    // Accept the stream even before this node has a cluster. It has no snapshots then, but peers also use this stream
+    // to probe its identity.
     const other = clusterMismatch(this.#host, hello)
     if (other !== null) return { refused: other }
     const handler = new SnapshotSender(this.#world, this.#files, stream, (point, reason) =>
@@ -289,7 +291,7 @@ class QuorumNode implements Quorum {
     this.#phase = 'beginning'
     const formation = voters.length > 0 ? { clusterId, voters } : null
     const identity = { directoryId: this.#self.directoryId, clusterId, formation, store: FIRST_STORE }
-    // The first write of a node that joins as a learner acknowledges nothing. It only shows that the log was in use.
+    // A learner's first write contains no vote or entry. It only marks the log as used.
     const change =
       mode === 'joins-as-learner'
         ? { hardState: { term: 0, votedFor: null } }
@@ -304,7 +306,10 @@ class QuorumNode implements Quorum {
     })
   }
 
-  /** `early` is null if the node belonged to its cluster when the process started. */
+  /**
+   * Starts the Raft member. `early` holds the messages received while joining, or is null if the node already had a
+   * cluster at startup.
+   */
   #run(identity: Identity, early: readonly EarlyFrame[] | null): Member {
     this.#phase = 'running'
     this.#identity = identity

@@ -48,14 +48,14 @@ export interface RaftDriverDeps extends Omit<VoterChangesDeps, 'machine'> {
   votersChanged(): void
   /** The snapshot that must be fetched; null if none is needed. */
   wantSnapshot(source: SnapshotSource | null): void
-  /** Whether time must not pass for the machine, so that it starts no election. */
+  /** Whether Raft ticks must be held back, so that this node does not start an election. */
   waits(): boolean
   failed(error: IoError): void
 }
 
 /**
- * Runs the Raft machine of this node. Inputs change it at once. At the end of the turn its output is processed together, as one write and one
- * batch of messages. Messages that depend on a write wait for it.
+ * Drives this node's Raft state machine. Inputs are applied immediately. At the end of the event loop turn, the output
+ * becomes one write and one batch of messages. Messages that depend on the write wait for it.
  */
 export class RaftDriver {
   readonly #deps: RaftDriverDeps
@@ -72,9 +72,9 @@ export class RaftDriver {
   #output: RaftOutput | null = null
   #reported: Leadership = { kind: 'other', term: -1, leader: null }
   readonly #learners = new Map<string, VoterId>()
-  /** Whether it was logged that this node is a voter, or an observer. */
+  /** The role that was last logged: true for voter, false for observer. */
   #loggedAsVoter: boolean | null = null
-  /** The commit index in the leader's last append. That of the machine is lower while this node lacks entries. */
+  /** The commit index in the leader's last append. Our own commit index is lower while we are missing entries. */
   #leaderCommitIndex = Number.POSITIVE_INFINITY
   #hasCaughtUp = false
   #wasLogCurrent = false
@@ -133,7 +133,9 @@ export class RaftDriver {
     return this.#hasCaughtUp
   }
 
-  /** Whether this node leads, or has all that its leader has committed, including the newest voter set. */
+  /**
+   * Whether this node is the leader or has every entry that the leader has committed, including the newest voter set.
+   */
   get isLogCurrent(): boolean {
     const { role, leader, term, commitIndex, votersIndex } = this.view
     if (leader === null || commitIndex < votersIndex || this.view.termAt(commitIndex) !== term) return false
@@ -198,7 +200,7 @@ export class RaftDriver {
     this.#snapshots.stop()
   }
 
-  /** Members connected or disconnected. Those outside the voter set get the log as learners. */
+  /** Called when members connect or disconnect. Members outside the voter set replicate the log as learners. */
   membersChanged(): void {
     const { voters, peers } = this.#machine.status()
     // Removed voters stay learners while they are connected, so that they receive the entry of their removal.
@@ -217,7 +219,7 @@ export class RaftDriver {
       }
   }
 
-  /** A fetched snapshot is on disk. The state and the log restart from it, unless they are newer in the meantime. */
+  /** Restarts the state and the log from a fetched snapshot, unless they have moved past it in the meantime. */
   install(snapshot: Snapshot): void {
     this.#snapshots.whenIdle(() => {
       if (this.#stopped || this.#machine.status().role === 'leader' || snapshot.index <= this.#applier.index) return
@@ -270,15 +272,17 @@ export class RaftDriver {
   }
 
   /**
-   * The message waits for the write on which it depends. With a stalled disk this may take days, so the number of waiting messages is limited;
-   * Raft resends lost ones.
+   * Holds a message until the write that it depends on completes. The queue is bounded, because a disk can stall for
+   * days. Raft resends dropped messages.
    */
   #sendLater(send: RaftSend): void {
     if (this.#held.length >= MAX_HELD) this.#held.shift()
     this.#held.push(send)
   }
 
-  /** No write of the machine has the token 0. */
+  /**
+   * Writes to the log, then sends the messages that were waiting for the write. The Raft machine never uses token 0.
+   */
   #write(write: RaftWrite): void {
     const { token, ...change } = write
     const written = this.#disk.write((error) => {
@@ -302,7 +306,7 @@ export class RaftDriver {
     this.#deps.store.log.read(from, to, LIMITS.raftAppendBytes, read)
   }
 
-  /** The listener is notified before entries of another leader are applied. */
+  /** Tells the listener about lost leadership. This must happen before another leader's entries are applied. */
   #reportLostLeadership(output: RaftOutput): void {
     const last = this.#reported
     if (output.role === 'leader' && last.kind === 'leader' && last.term === output.term) return
@@ -311,12 +315,16 @@ export class RaftDriver {
     this.#report({ kind: 'other', term: output.term, leader })
   }
 
-  /** The listener is notified of the leadership when an entry of this term was applied, and so all entries before it. */
+  /**
+   * Tells the listener that this node leads once an entry of its term is applied, which implies that all earlier
+   * entries are too.
+   */
   #reportLeadership(): void {
     const output = this.#output
     if (output === null || output.role !== 'leader' || this.#applier.term !== output.term) return
     if (this.#reported.kind === 'leader') return
-    // The addresses precede all metadata of this term, so that no broker is sent outdated ones.
+    // Record the controller addresses before any metadata of this term, so that brokers are never sent outdated
+    // addresses.
     if (output.voters.length > 1 && this.#changes.tick()) this.#schedule()
     this.#report({ kind: 'leader', term: output.term })
   }
@@ -336,7 +344,10 @@ export class RaftDriver {
     this.#snapshots.takeIfDue()
   }
 
-  /** A new leader knows what is committed only once an entry of its own term is. */
+  /**
+   * Checks whether this node has caught up. A new leader knows the commit index only after committing an entry of its
+   * own term.
+   */
   #checkCaughtUp(): void {
     const { index, term, isLoading } = this.#applier
     if (this.#hasCaughtUp || isLoading || term !== this.view.term) return
@@ -354,7 +365,7 @@ export class RaftDriver {
     world.log.info({ directoryId: self.directoryId }, event)
   }
 
-  /** A single voter waits for nobody, so it needs no ticks. */
+  /** Schedules the next Raft tick. A sole voter has no peers to time out, so it needs none. */
   #keepTicking(): void {
     const { role, voters } = this.#output as RaftOutput
     const lone = role === 'leader' && voters.length === 1 && this.#learners.size === 0 && !this.#changes.isPending

@@ -21,7 +21,7 @@ export interface SnapshotSource extends SnapshotId {
 }
 
 export interface SnapshotFetchHooks {
-  /** Where a node may be reached. Some of these addresses may be old, or unknown on this machine. */
+  /** Returns a node's known addresses, some of which may be stale or unresolvable here. */
   addressesOf(id: number): readonly Address[]
   hello(): Uint8Array
   /** The snapshot is on disk under its final name. */
@@ -45,7 +45,7 @@ export class SnapshotFetcher {
   #target: SnapshotSource | null = null
   /** Increases with every attempt. Callbacks of older attempts are ignored. */
   #attempt = 0
-  /** The attempts that got no data. Each one is followed by the next address. */
+  /** The number of attempts that received no data. Each miss moves on to the next address. */
   #misses = 0
   #hasData = true
   #stream: PeerStream | null = null
@@ -58,7 +58,7 @@ export class SnapshotFetcher {
     this.#hooks = hooks
   }
 
-  /** The snapshot that the leader offers; null if none is needed any more. */
+  /** Sets the snapshot to fetch, or cancels the fetch if `source` is null. */
   want(source: SnapshotSource | null): void {
     const target = this.#target
     if (target === null && source === null) return
@@ -133,7 +133,7 @@ export class SnapshotFetcher {
     if (file.size === chunk.totalBytes) this.#complete(target)
   }
 
-  /** All bytes have arrived. The content is checked before the file becomes a snapshot. */
+  /** Verifies a fully received file before accepting it as a snapshot. */
   #complete(target: SnapshotSource): void {
     const attemptNumber = ++this.#attempt // Ignore further messages of this connection.
     this.#timer?.cancel()

@@ -63,7 +63,7 @@ export class SnapshotFiles {
     return `${this.#directory}/${fileName(point)}`
   }
 
-  /** The path of a file that is being fetched; it becomes a snapshot with `adopted`. */
+  /** Returns the temporary path of a snapshot that is being fetched. */
   partPath(point: SnapshotId): string {
     return `${this.pathOf(point)}.part`
   }
@@ -89,7 +89,8 @@ export class SnapshotFiles {
     const path = this.pathOf(header)
     const ended = (error: IoError | null): void => {
       if (error === null) this.#hold(header, 2)
-      // The next snapshot has another name, so this file would keep its space until the next start.
+      // Remove the temporary file now. The next snapshot has a different name, so it would otherwise remain until a
+      // restart.
       else removeQuietly(this.#disk, `${path}.tmp`)
       done(error)
     }
@@ -102,7 +103,7 @@ export class SnapshotFiles {
     })
   }
 
-  /** A fetched snapshot, which is on disk under its final name, replaces all others. */
+  /** Adopts a fetched snapshot that is already under its final name, and removes all other snapshots. */
   adopted(point: SnapshotId): void {
     this.#hold(point, 1)
   }
@@ -161,12 +162,15 @@ function parseSnapshotName({ name, kind }: DirEntry): readonly SnapshotId[] {
   return match === null || kind !== 'file' ? [] : [{ index: Number(match[1]), term: Number(match[2]) }]
 }
 
-/** Removes a file that may not exist. Errors are ignored, because a file that stays only uses space. */
+/** Removes a file if it exists. Errors are ignored, because a leftover file only wastes space. */
 export function removeQuietly(disk: Disk, path: string): void {
   disk.remove(path, () => {})
 }
 
-/** An old fetch that ended early. The file of a newer one is kept, because the fetch can continue. */
+/**
+ * Whether a file is an obsolete partial download. A partial download of a newer snapshot is kept, so that it can be
+ * resumed.
+ */
 function isOldPart(name: string, newestIndex: number): boolean {
   const index = PART.exec(name)?.[1]
   return index !== undefined && Number(index) <= newestIndex

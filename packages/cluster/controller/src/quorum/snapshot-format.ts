@@ -44,7 +44,7 @@ const VERSION_BYTES = MAGIC.length + 2
 const PROLOGUE_BYTES = VERSION_BYTES + CHECKSUM_BYTES
 const FIXED_BYTES = PROLOGUE_BYTES + 4
 
-/** The file in parts. The checksum is computed as they are taken. */
+/** Yields the snapshot file in parts, computing the checksum along the way. */
 export function* encodeSnapshot(
   { addresses, isStatic = false, ...rest }: SnapshotHeader,
   content: readonly Uint8Array[],
@@ -80,7 +80,7 @@ export class SnapshotVerifier {
     this.#end = fileBytes - CHECKSUM_BYTES
   }
 
-  /** Whether the chunks were the whole file, and its checksum is right. */
+  /** Whether the whole file was read and its checksum matches. */
   get isIntact(): boolean {
     const isWhole = this.#end >= FIXED_BYTES && this.#position === this.#end + CHECKSUM_BYTES
     return isWhole && this.#computed === this.#stored.readUInt32BE()

@@ -24,7 +24,10 @@ export class SnapshotSender implements PeerHandler {
   readonly #log: Logger
   readonly #damaged: SnapshotDamaged
   #sending: { readonly point: SnapshotId; readonly file: File; position: number } | null = null
-  /** Null if a fetch continues. One that ends with a damaged file starts again from the beginning. */
+  /**
+   * Verifies the file while it is being sent. Null for a resumed fetch, which the receiver restarts from the beginning
+   * if the result is damaged.
+   */
   #check: SnapshotVerifier | null = null
   #waitsForDrain = false
   #reading = false

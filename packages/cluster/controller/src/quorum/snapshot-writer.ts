@@ -27,14 +27,20 @@ export class SnapshotWriter {
     this.#deps = deps
   }
 
-  /** A large snapshot is not written again for a log that is shorter than it, so that the cost of a change does not grow with the cluster. */
+  /**
+   * Takes a snapshot if enough has been logged. The log must have outgrown the last snapshot, so that the amortized
+   * cost of a change does not grow with the cluster.
+   */
   takeIfDue(): void {
     const { applier, config } = this.#deps
     const costBytes = applier.snapshotBytes > LIMITS.cheapSnapshotBytes ? applier.snapshotBytes : 0
     if (this.#mayTake && applier.bytesSinceSnapshot >= Math.max(config.snapshotMaxBytes, costBytes)) this.#take()
   }
 
-  /** A snapshot is damaged. Raft offers only the newest one, and in a quiet cluster the next one may be months away. */
+  /**
+   * Writes a new snapshot to replace a damaged one. Raft offers only the newest snapshot, and a quiet cluster may not
+   * take another for months.
+   */
   replace(point: SnapshotId, reason: string): void {
     const { files, world } = this.#deps
     if (!this.#mayTake || files.newest?.index !== point.index) return
@@ -43,7 +49,7 @@ export class SnapshotWriter {
     this.#take()
   }
 
-  /** Calls `run` now, or after the snapshot in progress, unless a later call replaces it. */
+  /** Calls `run` now, or once the snapshot in progress finishes. Only the latest waiting call is kept. */
   whenIdle(run: () => void): void {
     if (this.#isBusy) this.#next = run
     else run()
@@ -57,7 +63,7 @@ export class SnapshotWriter {
     return !this.#stopped && !this.#isBusy && !this.#deps.applier.isLoading
   }
 
-  /** The log keeps the entries since the snapshot before this one, see `SnapshotFiles`. */
+  /** Takes a snapshot. The log keeps all entries since the previous snapshot; see `SnapshotFiles`. */
   #take(): void {
     const { listener, files, clusterId, world, applier, disk } = this.#deps
     const { index, term, voterSet } = applier
@@ -76,7 +82,7 @@ export class SnapshotWriter {
     })
   }
 
-  /** The header of the file has the length of the content, so nothing can be written before the last part. */
+  /** Collects all parts in memory first, because the file header needs the total length. */
   *#collect(parts: Iterable<Uint8Array>): Steps<readonly Uint8Array[]> {
     const content: Uint8Array[] = []
     for (const part of parts) {
@@ -90,7 +96,7 @@ export class SnapshotWriter {
   #written(point: SnapshotId & { readonly trimTo: number }, error: IoError | null): void {
     this.#isBusy = false
     if (this.#stopped) return
-    // A full disk is no reason to stop. The log becomes longer, and the next snapshot is a new attempt.
+    // A failed write, as on a full disk, is not fatal. The log just grows until a later snapshot succeeds.
     if (error !== null)
       this.#deps.world.log.warn(
         { index: point.index, error: error.message },
@@ -100,7 +106,7 @@ export class SnapshotWriter {
     const next = this.#next
     this.#next = null
     next?.()
-    // The entries that were applied meanwhile may be the last ones for a long time.
+    // Check again now if entries were applied during the write, because the next entry may be a long time away.
     if (error === null && this.#deps.applier.index > point.index) this.takeIfDue()
   }
 }

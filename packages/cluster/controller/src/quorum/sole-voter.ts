@@ -7,7 +7,7 @@ import type { Identity } from './identity.ts'
 import { toVoterId } from './peer-link.ts'
 import { isLater } from './voters-codec.ts'
 
-/** A controller that does not respond for this many steps is not waited for any more. */
+/** How many timer steps to wait for a controller's response. */
 const RESPONSE_STEPS = 100
 
 export interface SoleVoterDeps {
@@ -17,20 +17,24 @@ export interface SoleVoterDeps {
   readonly connections: Connections
   /** The node may start an election. */
   elect(): void
-  /** This node has led alone, although the cluster has had other voters. */
+  /** Called when this node turns out to have led alone while the cluster had other voters. */
   diverged(peer: number): void
 }
 
 /**
- * A node that is the only voter according to its log. The log may come from a backup taken before the cluster grew, and no majority would keep
- * such a node from leading alongside the real leader. So it first waits for connections, as in `Bootstrap`. A controller that connects and is a voter
- * by its own log is either behind or ahead of this node, and is asked for a pre-vote: only one that is behind grants it.
+ * Guards a node whose log says that it is the only voter. The log may be a backup from before the cluster grew, in
+ * which case the node would lead alongside the real leader.
+ *
+ * It therefore first waits for connections, as in `Bootstrap`. Any controller that connects and considers itself a
+ * voter is asked for a pre-vote, which it grants only if its log is behind ours.
  */
 export class SoleVoter {
   /** Whether this node must not start an election yet. */
   waits = false
   readonly #deps: SoleVoterDeps
-  /** The controllers that were asked, each with the step until which it is waited for; 0 once it has agreed. */
+  /**
+   * The controllers that were asked for a pre-vote, each with its deadline in timer steps, or 0 once it has granted it.
+   */
   readonly #asked = new Map<number, number>()
   #steps = 0
   #timer: Timer | null = null
@@ -77,9 +81,12 @@ export class SoleVoter {
   }
 
   /**
-   * The peer's log has a later set with other voters. A crash cannot explain that: a sole voter sends such an entry only when it is on its
-   * own disk. Without a later position, as from an older release, the set is known to be later only if this log has never had another voter.
-   * Then of two voters only the second one is trusted, because a new identity may still name the one that it replaces.
+   * Whether the peer's log has a later voter set with other voters. A crash cannot explain that, because a sole voter
+   * persists such an entry before sending it.
+   *
+   * Without a later position, as from an older release, the set counts as later only if our log never had another
+   * voter. A set of two is then believed only from the second voter itself, because a node with a new identity may
+   * still list its old one.
    */
   #provesGrowth(hello: Hello): boolean {
     const { voters, votersAt } = hello
@@ -102,7 +109,7 @@ export class SoleVoter {
   }
 }
 
-/** The entry with the newest voter set, or the snapshot that has replaced it. */
+/** Returns the log position of the newest voter set, or of the snapshot that contains it. */
 export function votersPosition(raft: RaftView): LogPosition {
   const term = raft.termAt(raft.votersIndex)
   return term === null ? { index: raft.snapshotIndex, term: raft.snapshotTerm } : { index: raft.votersIndex, term }

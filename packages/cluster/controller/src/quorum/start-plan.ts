@@ -6,17 +6,17 @@ import { acceptDamageHint } from './lost-logs.ts'
 /** What a starting node finds on its disk. */
 export interface StartFacts {
   readonly nodeId: number
-  /** From `meta.properties`. */
+  /** The directory ID from `meta.properties`. */
   readonly directoryId: Uuid
-  /** From `meta.properties`; null if the node has never belonged to a cluster. */
+  /** The cluster ID from `meta.properties`, or null if the node has never joined a cluster. */
   readonly clusterId: Uuid | null
-  /** Whether this node knows of no other voter, so that no other node may have a copy of the log. */
+  /** Whether this node knows of no other voter, in which case it has the only copy of the log. */
   readonly alone: boolean
   /** The directory of the Raft log, for messages. */
   readonly storePath: string
   readonly identity: IdentityResult
   readonly store: RaftStoreState
-  /** From the first entry of the log. */
+  /** The cluster ID and initial voters, read from the log's first entry. */
   readonly formation: Formation | null
   /** The cluster id and the index of the newest readable snapshot. */
   readonly snapshot: { readonly clusterId: Uuid; readonly index: number } | null
@@ -36,20 +36,21 @@ export type StartPlan =
   | { readonly kind: 'refuse'; readonly error: MillraceError }
 
 /**
- * Decides with which identity a node starts.
+ * Decides which identity a node starts with.
  *
- * An identity (node id and directory id) is a voter that must never forget its terms, votes and acknowledged entries. The first write to
- * the Raft log comes before the identity file, and the identity file before the first message. Therefore:
+ * An identity (node ID and directory ID) must never forget its terms, votes or acknowledged entries. A node first
+ * writes to the Raft log, then writes the identity file, and only then sends messages. There are three cases.
  *
- * - An empty log without an identity file has acknowledged nothing. The node may create a cluster. It may also act as one of the first
- *   voters of an existing cluster, at any later time: the cluster's first entry names all voters before they have written anything, so
- *   after a crash during the creation the cluster may depend on this node.
- * - An empty log with an identity file, or with a cluster id in `meta.properties`, has lost data. This identity may have voted and
- *   acknowledged entries, so it must never vote again. The node creates a new directory id and joins as a learner. The leader replaces the
- *   old identity by the new one with two committed changes of the voter set. The majority that commits the removal does not include the old
- *   identity, so it has every committed entry.
- * - The same applies to a damaged log, and to a log whose snapshot cannot be read. It is not enough if the identity votes only in later
- *   terms: lost entries may be committed thanks to its acknowledgement, and with its vote a leader without these entries could be elected.
+ * An empty log without an identity file has acknowledged nothing. The node may create a cluster. It may also act as an
+ * initial voter of an existing cluster at any later time, because the first entry lists voters before they have written
+ * anything. After a crash during creation, the cluster may depend on it.
+ *
+ * An empty log with an identity file, or with a cluster ID in `meta.properties`, has lost data. That identity must
+ * never vote again, so the node joins as a learner with a new directory ID. The leader then swaps the identities in two
+ * voter changes. The majority that commits the removal excludes the old identity, so it has every committed entry.
+ *
+ * A damaged log or unreadable snapshot is treated the same way. Voting only in later terms would not be safe: the lost
+ * entries may have been committed with this node's acknowledgement, and its vote could elect a leader that lacks them.
  */
 export function planStart(facts: StartFacts): StartPlan {
   const { identity, store } = facts
@@ -64,13 +65,13 @@ export function planStart(facts: StartFacts): StartPlan {
   const loss = dataLoss(facts, known)
   if (loss !== null) return rejoin(facts, known, loss)
   if (known !== null) return { kind: 'run', identity: known, write: false }
-  // The first write of a node that joins as a learner acknowledges nothing either.
+  // A learner's first write (term 0, no entries) acknowledges nothing, so such a log still counts as unused.
   const begun = store.lastIndex > 0 || store.firstIndex > 1 || (store.hardState?.term ?? 0) > 0
   if (!begun) return { kind: 'wait' }
   return adoptOwnLog(facts)
 }
 
-/** The node crashed after the first write to the log and before it wrote the identity file. The log has the same information. */
+/** Recovers the identity from the log, after a crash between the first log write and the identity file. */
 function adoptOwnLog(facts: StartFacts): StartPlan {
   const { formation, nodeId: id, directoryId } = facts
   if (formation === null) return rejoin(facts, null, 'the identity file is missing')

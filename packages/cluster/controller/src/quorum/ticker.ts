@@ -1,8 +1,8 @@
 import type { Timer, World } from '@millrace/base'
 
 /**
- * The clock of a Raft machine. A late timer means that this node was paused, not that the others were silent. So it counts as one tick,
- * after the messages that arrived in the meantime.
+ * Generates Raft ticks. A late timer means that this node was paused, not that its peers were silent. It therefore
+ * counts as a single tick, delivered after the messages that arrived meanwhile.
  */
 export class Ticker {
   readonly #world: World

@@ -9,19 +9,27 @@ export interface QuorumConfig {
   readonly directoryId: Uuid
   /** Where the other controllers reach this node. */
   readonly address: Address
-  /** From `controller.quorum.voters`. It may lack this node, which is an observer then until an operator makes it a voter. */
+  /**
+   * The voters in `controller.quorum.voters`. If this node is not listed, it is an observer until an operator promotes
+   * it.
+   */
   readonly voters: readonly VoterAddress[]
-  /** From `controller.quorum.bootstrap.servers`: where a node asks for the controllers if it is connected to none. */
+  /** The addresses in `controller.quorum.bootstrap.servers`, which are used to discover the controllers. */
   readonly bootstrap?: readonly Address[]
   /** The directory of the Raft log and the snapshots. */
   readonly directory: string
-  /** From `meta.properties`; null until the node belongs to a cluster. */
+  /** The cluster ID from `meta.properties`, or null until the node joins a cluster. */
   readonly clusterId: Uuid | null
-  /** The controllers that the log directories of this node name, in case it has lost the metadata log. */
+  /** The controller list saved in this node's log directories, which is used if the metadata log was lost. */
   readonly known?: readonly VoterAddress[]
-  /** No other node can know this one yet. So it creates a cluster at once, and does not wait for connections from others. */
+  /**
+   * Set if no other node can know this one yet. It then creates a cluster immediately, without waiting to be contacted.
+   */
   readonly isNew?: boolean
-  /** Why this node must stop instead of creating a cluster: its directories may hold data of an existing one. */
+  /**
+   * If set, the node stops with this error instead of creating a cluster, because its directories may hold an existing
+   * cluster's data.
+   */
   readonly bootstrapBlocker?: MillraceError | null
   readonly electionTimeoutMs: number
   readonly heartbeatMs: number
@@ -30,25 +38,31 @@ export interface QuorumConfig {
   readonly oldestReader?: () => number
 }
 
-/** The callbacks of the quorum. They come in the order of the log. */
+/** Receives the quorum's events, in log order. */
 export interface QuorumListener {
   /** The cluster was created, or this node joined an existing one. The id must be written into `meta.properties`. */
   clusterId(id: Uuid): void
   /**
-   * A committed data entry. Each entry comes once per start of the node, in order. `term` is the entry's term. Returns the work that it took, in
-   * changed partitions, because a short entry may change thousands.
+   * Applies a committed data entry. Entries arrive in order, once per process. Returns the cost as a number of changed
+   * partitions, because a small entry can change thousands.
    */
   committed(index: number, term: number, payload: Uint8Array): number
   /**
-   * Replaces the whole state by this snapshot, which includes the entry `index`. No entry comes before the last step. The steps are
-   * abandoned if a newer snapshot arrives, so only the last one may change the state.
+   * Replaces the whole state with a snapshot up to and including `index`. No entries are delivered until the steps
+   * finish. Only the last step may change the state, because a newer snapshot can abort them.
    */
   restore(snapshot: Uint8Array, index: number, term: number): Steps
-  /** The state at this call, after the last `committed` or `restore`. One part is taken in each turn, while further entries are committed. */
+  /**
+   * Returns a snapshot of the state as of this call. One part is consumed per event loop turn, while later entries keep
+   * being committed.
+   */
   takeSnapshot(): Iterable<Uint8Array>
   /**
-   * `leader`: this node is the leader of `term`, and all entries committed before have been passed to `committed`. `other`: this node is
-   * not the leader. Its proposals that have not been passed to `committed` are lost, or will be committed by another leader.
+   * Reports a leadership change.
+   *
+   * - `leader`: this node leads in `term`, and all earlier committed entries have been delivered.
+   * - `other`: this node does not lead. Its undelivered proposals are either lost or will be committed by another
+   *   leader.
    */
   leadership(state: Leadership): void
 }
@@ -62,7 +76,7 @@ export interface QuorumReplica {
   readonly directoryId: Uuid
   /** The index after the last entry that the replica is known to have; -1 if unknown, as on a node that is not the leader. */
   readonly logEnd: number
-  /** Wall time; -1 if unknown. */
+  /** The wall-clock time at which the leader last heard from this replica, or -1 if unknown. */
   readonly lastFetchMs: number
   readonly lastCaughtUpMs: number
 }
@@ -75,7 +89,7 @@ export interface QuorumStatus {
   readonly learners: readonly QuorumReplica[]
   /** The disk of this node's metadata log hangs, is very slow or is full. The node leads only if no other one can. */
   readonly diskStalled: boolean
-  /** At some time since its start, this node had applied everything that the leader had committed. */
+  /** Whether this node has caught up with the leader's commit index at least once since it started. */
   readonly hasCaughtUp: boolean
 }
 
@@ -86,12 +100,15 @@ export type VoterRequest =
       readonly voter: VoterId
       /** How long the new voter may take to connect and to catch up. */
       readonly timeoutMs: number
-      /** If false, the response is sent when the change is written, and may still fail. */
+      /**
+       * Whether to respond only after the commit. If false, the response is sent once the change is written, although
+       * it may still fail.
+       */
       readonly untilCommitted: boolean
     }
   | { readonly kind: 'remove'; readonly voter: VoterId; readonly timeoutMs: number }
 
-/** The outcome of a change of the voters. `unknown`: it was written, and is not committed in time. */
+/** The outcome of a voter change. `unknown` means that it was written but not committed in time. */
 export type ChangeOutcome = 'done' | 'unknown' | 'duplicate-voter' | 'voter-not-found' | 'last-voter' | RaftRejection
 
 /** A member of the controller quorum: a Raft machine with its log, its connections to other members and its clock. */
@@ -110,11 +127,17 @@ export interface Quorum {
   confirm(done: () => void): void
   /** Changes the voters. If this node leads, `done` is called before it loses the leadership, even if it removes itself. */
   changeVoters(request: VoterRequest, done: (outcome: ChangeOutcome) => void): void
-  /** All intended voters according to the log. Empty until a leader has recorded them, and if there was never more than one. */
+  /**
+   * The intended voters according to the log. Empty until a leader has recorded them, and in a cluster that has only
+   * ever had one voter.
+   */
   readonly controllers: readonly VoterAddress[]
   /** Whether an operator has added or removed voters with a command. The oldest release cannot follow such a change. */
   readonly hasChangedVoters: boolean
-  /** The controllers, or else those that this node has heard of, with the addresses at which they are now as far as this node knows. */
+  /**
+   * The controllers with their latest known addresses. If the log lists none, these are the controllers that this node
+   * has heard of.
+   */
   readonly currentControllers: readonly VoterAddress[]
   /** The address that a controller advertises. While it is not connected, the last known one, which may be stale. */
   addressOf(id: number): Address | null
@@ -124,7 +147,7 @@ export interface Quorum {
   /** The state of this member's Raft machine, for checks; null before the member belongs to a cluster. */
   readonly raft: RaftView | null
   readonly clusterId: Uuid | null
-  /** A broker that belongs to a cluster treats this node, which does not yet, as one of its controllers. */
+  /** Called when a broker of an existing cluster contacts this node as a controller before the node has joined one. */
   contactedByBroker?(hello: Hello): void
   /** Accepts a connection of another member (`hello.purpose` is `raft` or `snapshot`). */
   accept(hello: Hello, lane: Lane, stream: PeerStream): Accepted | Refusal

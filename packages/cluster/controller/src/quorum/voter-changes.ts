@@ -16,7 +16,7 @@ export interface VoterChangesDeps {
   readonly world: World
   readonly config: QuorumConfig
   readonly machine: RaftMachine
-  /** The ids of the first voters. */
+  /** The IDs of the voters that formed the cluster. */
   readonly initialVoters: readonly number[]
   /** The members that are connected now. */
   connected(): readonly VoterId[]
@@ -24,7 +24,7 @@ export interface VoterChangesDeps {
   addressOf(id: number): Address | null
 }
 
-/** Retriable rejections, which end, for example, when another voter has responded. */
+/** The rejections that are worth retrying, because they clear up, for example once another voter responds. */
 const TRANSIENT: ReadonlySet<ChangeOutcome> = new Set<ChangeOutcome>([
   'not-caught-up',
   'change-in-flight',
@@ -42,14 +42,16 @@ interface PendingChange {
   readonly deadlineUs: number
   /** The entry with the change; null until it is written. */
   position: LogPosition | null
-  /** Null once the response was sent. */
+  /** The response callback, or null once it has been called. */
   done: ((outcome: ChangeOutcome) => void) | null
 }
 
 /**
- * Decides at the leader how the voters change, one change at a time: as operators request it, and by itself when a voter lost its disk or
- * has moved to another address. Every change lists all intended voters with their addresses. If the log has no such list, because the
- * cluster is new or was created by an older release, the leader writes one first.
+ * Makes voter changes on the leader, one at a time: on an operator's request, or automatically when a voter has lost
+ * its disk or changed its address.
+ *
+ * Every change lists all intended voters with their addresses. If the log has no such list yet, as in a new or upgraded
+ * cluster, the leader writes one first.
  */
 export class VoterChanges {
   readonly #deps: VoterChangesDeps
@@ -82,7 +84,10 @@ export class VoterChanges {
     return plan !== null && typeof this.#write(plan, status.isStatic) !== 'string'
   }
 
-  /** To be called with every output of the machine, before the loss of the leadership is reported: a leader may have removed itself. */
+  /**
+   * Call this after every Raft output. It must run before a lost leadership is reported, because a leader may have just
+   * removed itself.
+   */
   progressed({ commitIndex, role }: RaftOutput): void {
     const pending = this.#pending
     if (pending === null) return
@@ -123,13 +128,16 @@ export class VoterChanges {
     return { change: { add: voter }, addresses: [...addresses, { id: voter.id, address }] }
   }
 
-  /** The nodes that have a vote, or regain it with a new disk. Without a list in the log, no operator has removed a first voter. */
+  /**
+   * Returns the nodes that are voters or should regain their vote after a disk replacement. If the log has no list, no
+   * operator has changed the initial voters.
+   */
   #intendedVoters({ voters, addresses }: RaftStatus): readonly number[] {
     const listed = addresses.length > 0 ? addresses.map(({ id }) => id) : this.#deps.initialVoters
     return [...new Set([...listed, ...voters.map(({ id }) => id)])]
   }
 
-  /** Omits nodes whose address is unknown. It is recorded when they connect. */
+  /** Returns the nodes' addresses. Unknown addresses are omitted, and recorded later when those nodes connect. */
   #addresses(ids: readonly number[]): readonly VoterAddress[] {
     return ids.flatMap((id) => {
       const address = this.#deps.addressOf(id)
@@ -138,13 +146,14 @@ export class VoterChanges {
   }
 
   /**
-   * The next change that makes a connected node a voter if it is an intended one. A member that lost its disk replaces its old identity: the old
-   * one is removed first, and then the new one is added. In between the group is smaller by a voter that could not vote anyway. Nothing is
-   * removed before the new identity has the whole log.
+   * Plans the next change that gives an intended voter its vote. For a member that lost its disk, the old identity is
+   * removed first and the new one is then added. That costs no availability, because the old identity cannot vote
+   * anyway. Nothing changes until the new identity has caught up.
    */
   #replacement(status: RaftStatus): PlannedChange | null {
     const { voters, peers } = status
-    // After an operator's change, outdated settings could bring back a removed voter.
+    // Ignore the configured voters once an operator has changed the quorum, because stale settings could bring back a
+    // removed voter.
     const configured = status.isStatic ? this.#deps.config.voters.map(({ id }) => id) : []
     const wanted = [...new Set([...this.#intendedVoters(status), ...configured])]
     for (const candidate of this.#deps.connected()) {
@@ -158,8 +167,11 @@ export class VoterChanges {
   }
 
   /**
-   * The log lacks the current address of a controller. The first list must be complete, or a node could not regain its vote. A node that
-   * has always been the only voter writes none: it dials nobody, and `SoleVoter` recognizes a backup from that time by the missing list.
+   * Plans an update if the log lacks a controller's current address. The first list must be complete, or an omitted
+   * node could not regain its vote.
+   *
+   * A node that has always been the sole voter writes no list. It dials nobody, and `SoleVoter` relies on the missing
+   * list to recognize a backup from that time.
    */
   #move(status: RaftStatus): PlannedChange | null {
     const intendedVoters = this.#intendedVoters(status)

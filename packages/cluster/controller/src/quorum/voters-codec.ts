@@ -3,7 +3,7 @@ import type { LogPosition, VoterAddress, VotersCodec } from '@millrace/raft'
 import { type ControllerAddress, RaftVoters } from '@millrace/rpc'
 import type { Formation } from './identity.ts'
 
-/** The encoding of voter sets in the log. Each one contains the cluster id. */
+/** Returns the codec for voter sets in the Raft log. Each encoded set includes the cluster ID. */
 export function votersCodec(clusterId: Uuid): VotersCodec {
   return {
     encode: ({ voters, addresses, isStatic = false }) =>
@@ -24,8 +24,8 @@ export function nestedAddresses(addresses: readonly ControllerAddress[]): readon
 }
 
 /**
- * The first entry of a log. It depends only on the formation, so every first voter of any release writes the same bytes without receiving
- * them. The first leader appends the addresses.
+ * Builds the first entry of the Raft log. It depends only on the cluster ID and initial voters, so every initial voter,
+ * on any release, writes identical bytes independently. The first leader adds the addresses later.
  */
 export function formationEntry({ clusterId, voters }: Formation): Entry {
   return {
@@ -36,7 +36,10 @@ export function formationEntry({ clusterId, voters }: Formation): Entry {
   }
 }
 
-/** Compares the positions of two voter sets. The term comes first: a former leader may have a set at a high index that was never committed. */
+/**
+ * Whether the first voter set is newer. Terms are compared before indexes, because a former leader may have an
+ * uncommitted set at a high index.
+ */
 export function isLater(one: LogPosition, other: LogPosition): boolean {
   return one.term === other.term ? one.index > other.index : one.term > other.term
 }

@@ -7,7 +7,7 @@ import { Cluster } from './cluster.ts'
 
 const INITIAL_VOTERS = [1, 2, 3]
 
-/** Waits until exactly the running nodes vote, and all logs have the addresses that they advertise. */
+/** Waits until the voters are exactly the running nodes, and every log has their advertised addresses. */
 async function converge(group: Cluster): Promise<void> {
   const members = [...group.members.values()]
   const sorted = (items: readonly string[]): string => items.toSorted().join()
@@ -23,7 +23,7 @@ async function converge(group: Cluster): Promise<void> {
   await group.commit(`converged at ${group.schedule.nowUs}`)
 }
 
-/** Returns the nodes at whose original address somebody connects within some seconds. */
+/** Returns the nodes whose original address is dialed within the next few seconds. */
 async function dialed(group: Cluster, ids: readonly number[]): Promise<readonly number[]> {
   const found = new Set<number>()
   const listeners = ids.map((id) => {
@@ -114,7 +114,8 @@ describe('the addresses of the controllers', () => {
         await converge(group)
       }
       expect(group.member(5).applied).toContain('before')
-      // The oldest release grows in the same way, and must be admitted during its upgrade.
+      // Growing through the settings must not count as a voter change. The oldest release also grows this way, and must
+      // still be admitted during an upgrade.
       expect(group.member(1).quorum.hasChangedVoters).toBe(false)
       await remove(group, 5)
       await converge(group)

@@ -9,7 +9,7 @@ import { Cluster, type ClusterOptions, helloOf } from './cluster.ts'
 
 let group: Cluster
 
-/** A cluster that began with the first nodes, and has grown. Their files still name only these. */
+/** Creates a cluster from the `first` nodes and then adds voters. The settings still list only the `first` nodes. */
 async function grown(first: readonly number[], options: Partial<ClusterOptions> = {}): Promise<string> {
   group = new Cluster({ nodes: 2 * first.length + 1, configured: () => first, ...options })
   group.start()
@@ -53,7 +53,7 @@ describe('a cluster that has grown', () => {
 /** The hello of a broker that belongs to a cluster. */
 const hello = helloOf(7, '', { purpose: 'broker', clusterId: 'AAAAAAAAAAAAAAAAAAAAAQ' })
 
-/** Node 1, which waits without any connection. Its timers run when the test calls them. */
+/** An unconnected node 1 that is waiting for a cluster. The test runs its timers manually. */
 class WaitingNode {
   timers: (() => void)[] = []
   readonly entered: JoinMode[] = []
@@ -89,7 +89,7 @@ class WaitingNode {
 describe('a node without a cluster', () => {
   it('learns who contacted it during a process pause', () => {
     const node = new WaitingNode([1])
-    // A process that goes on runs all timers that are due before it reads from its connections.
+    // A resumed process runs all due timers before it reads from its connections.
     node.run()
     expect(node.entered).toEqual([])
     for (let left = 100; node.entered.length === 0 && left > 0; left--) node.run()

@@ -28,24 +28,24 @@ export interface ClusterOptions {
   readonly configured?: (node: number) => readonly number[]
   /** The nodes whose addresses are in controller.quorum.bootstrap.servers. */
   readonly bootstrap?: (node: number) => readonly number[]
-  /** The controllers that the log directories of a node name. */
+  /** The controller list saved in a node's log directories. */
   readonly known?: (node: number) => QuorumConfig['known']
-  /** The port that all files name for a node. */
+  /** A node's port in all nodes' settings. */
   readonly port?: (node: number) => number
-  /** The host that all files name for a node. */
+  /** A node's host name in all nodes' settings. */
   readonly host?: (node: number) => string
-  /** The host name that a node has for itself, if it is another one than in the files. Both lead to it. */
+  /** The host name that a node advertises, if it differs from the configured one. Both names reach the node. */
   readonly ownHost?: (node: number) => string
   readonly oldestReader?: (node: number) => number
-  /** The nodes run on the machines of this cluster, which has ended. */
+  /** A stopped cluster whose machines these nodes reuse. */
   readonly after?: Cluster
 }
 
-/** Quorum members in virtual time, each on its own machine, and a list of texts as their state machine. */
+/** Quorum members in virtual time, each on its own machine. Their replicated state is a list of strings. */
 export class Cluster extends VirtualScenario {
   readonly network: SimNetwork
   readonly members = new Map<number, TestMember>()
-  /** Second nodes with an id that is in use. */
+  /** Extra nodes that duplicate the ID of another node. */
   readonly twins: TestMember[] = []
   /** Called at once when a node learns the id of its cluster. */
   onFormed: (id: number) => void = () => {}
@@ -82,8 +82,8 @@ export class Cluster extends VirtualScenario {
   }
 
   /**
-   * Starts a second node with the same configuration on another machine, which has an empty disk or only the ids of the first one's. It says that
-   * it is reached at `port`, and listens there.
+   * Starts a duplicate of a node on another machine, listening on and advertising `port`. Its disk is empty, but may
+   * have the original's `directoryId`.
    */
   startTwin(id: number, port: number, directoryId?: Uuid): TestMember {
     const machine = this.#newMachine(directoryId)
@@ -105,19 +105,18 @@ export class Cluster extends VirtualScenario {
     return this.change({ kind: 'add', voter, timeoutMs, untilCommitted: true })
   }
 
-  /** Lets a member transfer its leadership and end. */
+  /** Stops a member gracefully, after it has transferred its leadership. */
   async stop(member: TestMember): Promise<void> {
     await this.answer((answered) => member.machine.call(() => member.quorum.stop(answered)))
     this.kill(member.id)
   }
 
-  /** Kills the process. */
   kill(id: number): void {
     this.member(id).machine.kill()
     this.members.delete(id)
   }
 
-  /** The node listens on another port from its next start on. */
+  /** Changes the port that a node listens on after its next restart. */
   move(id: number, port: number): void {
     this.machine(id).port = port
   }
@@ -136,7 +135,6 @@ export class Cluster extends VirtualScenario {
     }
   }
 
-  /** Uses the disk of a machine. */
   withDisk<T>(id: number, use: (disk: Disk) => T): T {
     const incarnation = this.schedule.newIncarnation('test')
     try {
@@ -146,7 +144,6 @@ export class Cluster extends VirtualScenario {
     }
   }
 
-  /** The names of the files in a directory. */
   async files(id: number, path: string): Promise<readonly string[]> {
     const incarnation = this.schedule.newIncarnation('test')
     const disk = this.machine(id).storage.disk(incarnation)
@@ -167,7 +164,9 @@ export class Cluster extends VirtualScenario {
     return this.leader as TestMember
   }
 
-  /** Proposes a text until a leader accepts it, and waits until these members have applied it; by default all that run. */
+  /**
+   * Proposes `text` until a leader accepts it, then waits for `members` (by default, all running members) to apply it.
+   */
   async commit(text: string, members?: readonly TestMember[]): Promise<void> {
     await this.until(() => this.leader !== null && this.propose(this.leader, text) !== null, 'a taker')
     await this.until(
@@ -222,7 +221,7 @@ export class Cluster extends VirtualScenario {
       process: { host: ownHost, random: this.#random.fork('process'), log },
       formed: () => this.onFormed(id),
     })
-    // The other name leads to a process that passes everything on.
+    // Simulate the second host name with a proxy process.
     if (ownHost !== host) {
       const incarnation = this.schedule.newIncarnation(host)
       machine.incarnation?.atEnd(() => this.schedule.end(incarnation))
@@ -232,7 +231,6 @@ export class Cluster extends VirtualScenario {
   }
 }
 
-/** The hello of a controller. */
 export function helloOf(nodeId: number, incarnationId: Uuid, more: Partial<Hello> = {}): Hello {
   return anyHello({ purpose: 'raft', nodeId, incarnationId, version: PROTOCOL_VERSION, ...more })
 }
@@ -242,7 +240,7 @@ interface MemberDeps {
   readonly formed: () => void
 }
 
-/** One start of a member. */
+/** One run of a quorum member, from start to stop. */
 export class TestMember {
   readonly id: number
   readonly machine: SimMachine

@@ -5,7 +5,7 @@ import { Cluster, helloOf } from './cluster.ts'
 
 let group: Cluster
 
-/** What was logged about a conflict of node ids, by the nodes of the cluster and by the second node. */
+/** Returns the log messages about a node ID conflict, from either the duplicate node or the cluster's nodes. */
 function conflicts(isTwin: boolean): readonly string[] {
   return group.log.lines
     .filter(({ fields, event }) => (fields['twin'] === true) === isTwin && event.includes('uses it, too'))
@@ -120,7 +120,7 @@ it('a controller at a new address is accepted also if it tries other addresses b
   const hello = helloOf(1, directoryId, { address, processId: 'AAAAAAAAAAAAAAAAAAAAAg' })
   expect(ids.rejectionReason(hello, holder)).toBe('the quorum is not open yet')
   ends[0]?.closed('broken', 'nobody is there')
-  // An attempt at an address where no machine is takes five seconds.
+  // Let time pass for attempts at dead addresses, which take five seconds each.
   nowUs += 11_000_000
   expect(ids.rejectionReason(hello, holder)).toBeNull()
 })
@@ -141,13 +141,13 @@ it('controllers that all have moved to other addresses find each other by their 
   group = new Cluster({ nodes: 4, configured: () => [1, 2, 3], port: (id) => firstPort + id })
   group.start()
   await group.commit('before')
-  // After this the log has the addresses of the controllers.
+  // Adding a voter records all controller addresses in the log.
   expect(await group.add(4)).toBe('done')
   for (const id of group.ids) group.kill(id)
   firstPort = 9100
   group.start()
   await group.commit('after')
-  // Then the log has the new addresses.
+  // Wait until the log has the new addresses.
   await group.until(
     () =>
       group.ids.every((id) =>

@@ -2,7 +2,7 @@ import { describe, expect, inject, it } from 'vitest'
 import { OperatedCluster } from './sim/operated-cluster.ts'
 
 const OPERATIONS = 25
-/** Together they have every kind of operation. */
+/** Seeds that together cover every kind of operation. */
 const VARIED = [1, 2]
 const first = Number(process.env['MILLRACE_SEED'] ?? 1)
 const seeds = [...new Set([...VARIED, ...Array.from({ length: 2 * inject('depth') }, (_, at) => first + at)])]

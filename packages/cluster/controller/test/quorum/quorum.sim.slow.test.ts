@@ -18,7 +18,7 @@ function storm(seed: number): QuorumSimulation {
   return simulation
 }
 
-/** Together they have every size of quorum and every kind of fault. Few seeds wipe a disk. */
+/** Seeds that together cover every quorum size and every kind of fault, including the rare disk wipe. */
 const VARIED = [5, 14, 16, 31]
 const first = Number(process.env['MILLRACE_SEED'] ?? 1)
 const seeds = [...new Set([...VARIED, ...Array.from({ length: 2 * inject('depth') }, (_, at) => first + at)])]

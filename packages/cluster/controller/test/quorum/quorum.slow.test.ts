@@ -16,7 +16,6 @@ function content(of: Cluster, id: number, path: string): Uint8Array {
   })
 }
 
-/** Replaces the content of a file. */
 function write(of: Cluster, id: number, path: string, bytes: Uint8Array): void {
   of.withDisk(id, (disk) => disk.openBlocking(path, 'create').appendBlocking([bytes]))
 }
@@ -304,7 +303,7 @@ describe('a voter that lost its disk', () => {
 })
 
 describe('snapshots', () => {
-  /** Commits sixty texts and waits until every running member has two snapshots. */
+  /** Commits sixty entries and waits until every running member has two snapshots. */
   const fill = async (three: Cluster, from = 0): Promise<void> => {
     for (let at = from; at < 60; at++) await three.commit(`${at} ${'x'.repeat(200)}`)
     await three.pause(50)
@@ -313,7 +312,7 @@ describe('snapshots', () => {
       expect(await snapshots(three, id)).toHaveLength(2)
     }
   }
-  /** The file names on the node's disk, after pending operations from before a crash. */
+  /** Lists a node's snapshot files, after letting disk operations from before a crash finish. */
   const snapshots = async (three: Cluster, id: number): Promise<readonly string[]> => {
     await three.pause(5)
     return (await three.files(id, '/quorum')).filter((name) => /^snapshot.*(?<!\.tmp)$/.test(name))
@@ -480,7 +479,7 @@ describe('an unknown node', () => {
     both.start()
     const notifications = (): boolean => both.log.lines.some(({ event }) => event.includes('belongs to cluster'))
     await both.until(notifications, 'the refusal')
-    // Each cluster continues.
+    // Both clusters keep running independently.
     await both.until(() => [1, 2].every((id) => both.member(id).leadership.kind === 'leader'), 'both leaders')
     expect(both.member(1).quorum.clusterId).not.toBe(both.member(2).quorum.clusterId)
   })

@@ -36,11 +36,11 @@ async function listen(world: World, port: number, quorum: Quorum): Promise<Liste
   })
 }
 
-/** A second node with the configuration and a copy of the disk of the first one. */
+/** A duplicate node that runs with a copy of another node's configuration and disk. */
 interface Copy {
   readonly directory: string
   readonly port: number
-  /** Called when it stops itself. */
+  /** Called when the duplicate node stops itself. */
   stopped(): void
 }
 

@@ -2,7 +2,10 @@ import type { DiskCopy } from '@millrace/sim-world'
 import { describe, expect, it } from 'vitest'
 import { Cluster } from './cluster.ts'
 
-/** Three voters whose files name only node 1, which is down, and a backup of when it was alone. */
+/**
+ * Grows a cluster from node 1 to three voters, then stops node 1. Also returns a backup from when node 1 was alone. The
+ * settings list only node 1.
+ */
 async function grown(): Promise<{ group: Cluster; backup: DiskCopy }> {
   const group = new Cluster({ nodes: 3, configured: () => [1] })
   group.start(1)

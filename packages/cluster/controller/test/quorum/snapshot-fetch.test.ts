@@ -17,7 +17,7 @@ const snapshot: Snapshot = {
 const point = { index: 9, term: 2 }
 const file = Uint8Array.from([...encodeSnapshot(snapshot, [snapshot.content])].flatMap((part) => [...part]))
 
-/** Each answer is for one connection, the last one for all that follow. */
+/** The scripted response for one connection. The last response in a list is reused for all later connections. */
 type Answer = (position: number) => readonly Uint8Array[]
 
 function chunk(position: number, data: Uint8Array, totalBytes = file.length): Uint8Array {

@@ -35,7 +35,7 @@ describe('a controller that is not configured as a voter', () => {
     expect(group.member(4).quorum.raft?.role).toBe('learner')
     expect(await add(4)).toBe('done')
     expect(voterIds(await group.leads())).toEqual([1, 2, 3, 4])
-    // Three of four are a majority only with the new one.
+    // Kill one original voter, so that a majority (three of four) needs the new voter.
     for (const id of [1, 2, 3].filter((one) => one !== group.leader?.id).slice(0, 1)) group.kill(id)
     await group.commit('after')
     expect(group.member(4).applied).toEqual(['before', 'after'])
@@ -79,13 +79,13 @@ describe('a group of three', () => {
       expect(await remove(id)).toBe('done')
       group.kill(id)
     }
-    // A snapshot replaces the entries with the voters.
+    // Write enough that a snapshot replaces the entries that changed the voters.
     for (let at = 0; at < 30; at++) await group.commit(`${at} `.padEnd(200, 'x'))
     for (const id of [3, 4, 5]) group.kill(id)
     group.start(3, 4, 5)
     await group.commit('after')
     expect(voterIds(await group.leads())).toEqual([3, 4, 5])
-    // A former voter finds the others, which its own files do not name, and learns that it has no vote.
+    // A removed voter must find the current voters, which its settings do not list, and learn that it was removed.
     group.start(1)
     await group.until(() => group.member(1).applied.includes('after'), 'the former voter')
     expect(group.member(1).quorum.raft?.role).toBe('learner')
@@ -192,7 +192,7 @@ it.each(['controller.quorum.voters', 'controller.quorum.bootstrap.servers'])(
 )
 
 describe.each(['a new quorum', 'a changed quorum'])('a voter of %s that is replaced at a new address', (source) => {
-  /** The files of the other nodes keep the old address. */
+  /** Replaces a voter at a new address. The other nodes' settings keep the old address. */
   async function replace(id: number): Promise<void> {
     cluster({ nodes: source === 'a changed quorum' ? 4 : 3 })
     group.start()

@@ -24,7 +24,10 @@ class Simulation {
   private readonly incarnations = new Map<number, Incarnation>()
   private readonly epochs = new Map<number, { incarnation: string; epoch: number }>()
   private topics = 0
-  /** Topics whose creation the controller has returned as not carried out. A broker sends such a request to the next controller. */
+  /**
+   * The topics whose creation the controller reported as not applied. A broker would retry those with the next
+   * controller.
+   */
   private readonly returned = new Set<string>()
 
   constructor(seed: number) {
@@ -121,7 +124,7 @@ class Simulation {
       this.nodes.get(id)?.createTopic(`t${this.topics++}`, 1 + this.random.below(4), 1 + this.random.below(3))
   }
 
-  /** Another controller is elected while requests are undecided. */
+  /** Elects another controller while requests are still in flight. */
   private handOver(asking: number, next: number): void {
     for (let requests = 0; requests < 3; requests++) this.create(asking)
     this.time.after(this.random.below(10_000), () => this.log.elect(next))
@@ -196,7 +199,7 @@ class Simulation {
     )
   }
 
-  /** When a process dies in a cluster without other faults, it must lose all leaderships at once. */
+  /** Checks that a killed node loses all its leaderships immediately in an otherwise healthy cluster. */
   failFast(): void {
     const victim = IDS.find((id) => id !== this.log.leader?.id) as number
     this.kill(victim)

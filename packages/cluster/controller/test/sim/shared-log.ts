@@ -95,7 +95,7 @@ export class Member implements Quorum {
   readonly hasChangedVoters = false
   readonly currentControllers = []
   dead = false
-  /** The term in which this member believes to be the leader. */
+  /** The term in which this member believes that it is the leader, or null. */
   leads: number | null = null
   lonely = 0
   private readonly log: SharedLog
@@ -163,7 +163,7 @@ export class Member implements Quorum {
     return { index, term }
   }
 
-  /** A replaced leader gets no answer. */
+  /** Confirms the leadership. `done` is never called for a leader that has been replaced. */
   confirm(done: () => void): void {
     const { time, random, term } = this.log
     if (this.leads === term) time.after(random.below(2000), () => void (this.dead || this.leads !== term || done()))
@@ -178,7 +178,7 @@ export class Member implements Quorum {
     this.log.time.after(0, () => done(null, undefined))
   }
 
-  /** A restarted member reads the whole log, or a snapshot and the rest. */
+  /** Starts the member by replaying either the whole log, or a snapshot and the entries after it. */
   private begin(): void {
     const { reference, committed, random } = this.log
     if (reference.index === 0 || random.below(2) === 0) return
@@ -206,7 +206,7 @@ export class Member implements Quorum {
     })
   }
 
-  /** All earlier committed entries are passed on first. */
+  /** Makes this member the leader, after delivering all earlier committed entries. */
   win(term: number): void {
     this.log.time.after(1000, () => {
       if (this.dead || this.log.term !== term) return

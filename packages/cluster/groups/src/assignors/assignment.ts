@@ -8,7 +8,10 @@ export const NO_PARTITIONS: Assignment = new Map()
 /** The input of an assignor for one member. */
 export interface AssignorMember {
   readonly memberId: string
-  /** A static member keeps its position when it restarts and gets another member id. */
+  /**
+   * The static member's instance ID. Members are sorted by it, so a restart with a new member ID does not change their
+   * order.
+   */
   readonly instanceId: string | null
   /** The existing topics that the member subscribes to. */
   readonly topics: ReadonlySet<Uuid>
@@ -72,7 +75,7 @@ export class AssignmentBuilder {
     appendTo(this.topics, topic, partition)
   }
 
-  /** Sorted by topic id, so that equal assignments are encoded to equal bytes. */
+  /** Returns the assignment sorted by topic ID, so that equal assignments encode to equal bytes. */
   finish(): Assignment {
     const topics = [...this.topics].sort(([a], [b]) => compareText(a, b))
     for (const [, partitions] of topics) partitions.sort((a, b) => a - b)

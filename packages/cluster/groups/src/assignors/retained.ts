@@ -8,8 +8,8 @@ export interface TopicPartition {
 }
 
 /**
- * The previous partitions that each member can keep, sorted by topic and partition: the partition exists and the member
- * still subscribes to the topic. If several members had a partition, the first one keeps it.
+ * Returns the previous partitions that each member can keep, sorted by topic and partition. A partition qualifies if it
+ * still exists and the member still subscribes to it. If several members had it, the first keeps it.
  */
 export function retainedPartitions(members: readonly AssignorMember[], counts: PartitionCounts): TopicPartition[][] {
   const claimed = new Map<Uuid, Uint8Array>()

@@ -2,9 +2,10 @@ import type { Uuid } from '@millrace/base'
 import { type Assignment, AssignmentBuilder, type Assignor, type AssignorMember, sortMembers } from './assignment.ts'
 
 /**
- * The assignor of share groups. Each topic is assigned by itself, so that every subscriber can take work from it. If it has more subscribers than
- * partitions, each subscriber gets one partition, and otherwise each partition gets one subscriber. The numbers on the other side differ by one at
- * most, and as many pairs are kept as that allows.
+ * The assignor for share groups. Each topic is assigned independently, so that every subscriber can take work from it.
+ *
+ * If a topic has more subscribers than partitions, each subscriber gets one partition. Otherwise each partition gets
+ * one subscriber. The result is balanced to within one, and keeps as much of the previous assignment as possible.
  */
 export const shareAssignor: Assignor = (members, counts) => {
   const assignees = sortMembers(members).map((member) => ({ member, next: new AssignmentBuilder(), load: 0 }))
@@ -21,7 +22,7 @@ export const shareAssignor: Assignor = (members, counts) => {
 interface Assignee {
   readonly member: AssignorMember
   readonly next: AssignmentBuilder
-  /** The number of partitions that it has got so far. */
+  /** The number of partitions assigned to this member so far. */
   load: number
 }
 
@@ -54,8 +55,8 @@ function dividePartitions(topic: Uuid, count: number, subscribers: readonly Assi
 }
 
 /**
- * Puts each item into one bin, evenly, and if possible into one where it was before. `previous` has those bins for each item, and `loads` what each bin
- * holds of other topics: the remainder goes to the emptiest. Returns the bin of each item.
+ * Distributes items evenly over bins, and returns each item's bin. An item stays in one of its `previous` bins if
+ * possible. The remainder goes to the bins with the lowest `loads` from other topics.
  */
 function spread(previous: readonly (readonly number[])[], loads: readonly number[]): number[] {
   const bins = loads.map((load, index) => ({ index, load, held: 0, room: Math.floor(previous.length / loads.length) }))

@@ -4,12 +4,14 @@ import type { Assignment, AssignorMember, PartitionCounts } from './assignment.t
 import { retainedPartitions } from './retained.ts'
 
 /**
- * The uniform assignor for members with different subscriptions. This is a semi-matching between partitions and
- * members. It is optimal when no chain of moves leads from a member to another one that has at least two partitions
- * fewer (Harvey, Ladner, Lovász, Tamir: "Semi-matchings for bipartite graphs and load balancing"). In a chain, member A
- * gives a partition of one topic to B, and B gives one of another topic to C. Free partitions first go to the
- * subscriber with the fewest partitions. Then the members with the most partitions give some away along the shortest
- * chains, so that few partitions move.
+ * The uniform assignor for members with different subscriptions.
+ *
+ * Unassigned partitions first go to the subscriber with the fewest partitions. The most loaded members then shed
+ * partitions along the shortest chains of moves, so that few partitions move. In a chain, A gives a partition of one
+ * topic to B, and B gives one of another topic to C.
+ *
+ * The result is optimal once no chain leads to a member with at least two fewer partitions (Harvey, Ladner, Lovász,
+ * Tamir: "Semi-matchings for bipartite graphs and load balancing").
  */
 export function assignHeterogeneous(
   members: readonly AssignorMember[],
@@ -27,7 +29,7 @@ const BALANCE_STEPS = 20_000_000
 interface TopicRow {
   readonly id: Uuid
   readonly subscribers: readonly number[]
-  /** Partitions by member. They are given away from the end of the list. */
+  /** Each member's partitions of this topic. They are given away from the end of the list. */
   readonly owned: Map<number, number[]>
   readonly free: number[]
 }
@@ -93,7 +95,7 @@ class LoadTable {
     return this.load[member] as number
   }
 
-  /** Starts with the topics that have the fewest subscribers. */
+  /** Assigns the unowned partitions, starting with the topics that have the fewest subscribers. */
   assignRemaining(): void {
     const order = this.topics.map((_, at) => at)
     const choice = (at: number): number => (this.topics[at] as TopicRow).subscribers.length
@@ -120,8 +122,8 @@ class LoadTable {
   }
 
   /**
-   * Repeats until no member can give a partition away. A member that cannot now cannot later either, because later
-   * moves only raise the load of others.
+   * Moves partitions until no member can shed one. A member that fails once is not retried, because later moves only
+   * raise the other members' load.
    */
   balance(): void {
     const balanced = new Uint8Array(this.members.length)
@@ -139,8 +141,8 @@ class LoadTable {
   }
 
   /**
-   * Gives one partition away along the shortest chain to a member with at least two partitions fewer. Among equally near
-   * members the one with the lowest load gets it.
+   * Moves one partition along the shortest chain to a member with at least two fewer partitions. Ties go to the least
+   * loaded member.
    */
   private shedPartition(from: number): boolean {
     const reached = new Map<number, Step>([[from, { from: -1, topic: -1 }]])

@@ -27,8 +27,8 @@ function isHomogeneous(members: readonly AssignorMember[]): boolean {
 }
 
 /**
- * All members subscribe to the same topics. Each member has a quota and keeps its partitions up to that; the others are
- * distributed.
+ * Assigns partitions when all members have the same subscription. Each member keeps its previous partitions up to its
+ * quota, and the rest are redistributed.
  */
 function assignHomogeneous(members: readonly AssignorMember[], counts: PartitionCounts): Map<string, Assignment> {
   const topics = [...(members[0]?.topics ?? [])].sort(compareText)
@@ -57,8 +57,7 @@ function totalPartitions(topics: readonly Uuid[], counts: PartitionCounts): numb
 }
 
 /**
- * The number of partitions for each member. If they cannot be divided evenly, members that already have more get one
- * more.
+ * Returns each member's partition quota. Any remainder goes to the members that already have more than the even share.
  */
 function computeQuotas(have: readonly number[], total: number): number[] {
   const share = Math.floor(total / have.length)
@@ -83,7 +82,7 @@ function spread(partitions: readonly TopicPartition[], quota: number): readonly 
   return partitions.filter((_, at) => Math.floor(((at + 1) * quota) / count) > Math.floor((at * quota) / count))
 }
 
-/** Distributes the free partitions topic by topic, one to each member in turn that is below its quota. */
+/** Deals the unassigned partitions round-robin, topic by topic, to the members that are below their quota. */
 function assignRoundRobin(
   taken: ReadonlyMap<Uuid, Uint8Array>,
   remainingQuota: number[],

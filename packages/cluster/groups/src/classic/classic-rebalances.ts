@@ -9,7 +9,7 @@ type EncodedAssignments = readonly { readonly identity: string; readonly assignm
 
 /** The rebalances of a classic group. A rebalance completes when the group is stable or empty. */
 export class ClassicRebalances extends RebalanceHistory {
-  /** The assignments of the last completed generation that had any. */
+  /** The assignments of the last completed generation that was not empty. */
   private before: EncodedAssignments = []
 
   /** Takes the current assignments as the starting point, without a rebalance. */
@@ -18,8 +18,8 @@ export class ClassicRebalances extends RebalanceHistory {
   }
 
   /**
-   * Completes the rebalance with the current assignments; null when none is in progress. `readable` indicates whether the
-   * coordinator can decode the assignments.
+   * Completes the current rebalance and returns its summary, or null if none is in progress. `readable` says whether
+   * the coordinator can decode the assignments.
    */
   finish(
     what: Pick<Rebalance, 'groupId' | 'generation' | 'endedMs'>,
@@ -43,8 +43,8 @@ function encodedAssignments(members: Iterable<ClassicMember>): EncodedAssignment
 }
 
 /**
- * The partitions with another owner than before. A partition without an owner has not moved. Null when an assignment
- * cannot be decoded.
+ * Returns the partitions that changed owner, ignoring unowned partitions. Returns null if an assignment cannot be
+ * decoded.
  */
 function computeMoves(before: EncodedAssignments, after: EncodedAssignments): Moves | null {
   const old = partitionOwners(before)

@@ -18,7 +18,10 @@ import type { Schema, TypeOf } from '@millrace/codec'
 /** The protocol type of consumers. Assignments of all other types are opaque to the coordinator. */
 export const CONSUMER_PROTOCOL = 'consumer'
 
-/** The newest known version of both messages. Newer versions only append fields, so the known part can be read. */
+/**
+ * The newest known version of the subscription and assignment formats. Later versions only append fields, so they can
+ * still be read.
+ */
 const LATEST_VERSION = 3
 
 const partitionsOfTopic = struct({ topic: string, partitions: array(int32) })
@@ -68,7 +71,7 @@ export function readSubscription(subscription: Uint8Array): Subscription | null 
   return tryDecode(Subscription, subscription)
 }
 
-/** The partitions of a member; none for empty bytes, null when the bytes cannot be decoded. */
+/** Decodes a member's assigned partitions. Empty bytes mean no partitions, and invalid bytes return null. */
 export function assignedPartitions(assignment: Uint8Array): PartitionsByName | null {
   return assignment.length === 0 ? [] : (tryDecode(AssignmentTopics, assignment, 0)?.topics ?? null)
 }
@@ -88,13 +91,13 @@ export function encodeAssignment(topics: PartitionsByName, subscription: Uint8Ar
   return writer.bytes()
 }
 
-/** What a member of a classic group has sent and got. Either may be empty. */
+/** A classic member's encoded subscription (`metadata`) and assignment. Either may be empty. */
 interface MemberBytes {
   readonly metadata: Uint8Array
   readonly assignment: Uint8Array
 }
 
-/** Whether a consumer joined with a partition that its assignment does not have. */
+/** Whether a consumer owned a partition when it joined that is missing from its new assignment. */
 export function mustRevoke({ metadata, assignment }: MemberBytes): boolean {
   const names = (topics: PartitionsByName): string[] =>
     topics.flatMap(({ topic, partitions }) => partitions.map((partition) => `${topic}-${partition}`))
@@ -108,11 +111,14 @@ export function topicsOfMember({ metadata, assignment }: MemberBytes): readonly 
   return [...topics, ...[...owned, ...(assignedPartitions(assignment) ?? [])].map(({ topic }) => topic)]
 }
 
-/** The bytes of a consumer without these topics. The assignor's user data is dropped if it names one, as that of the sticky assignors does. */
+/**
+ * Removes the hidden topics from a member's subscription and assignment. The assignor's user data is dropped if it
+ * mentions one of them, as that of sticky assignors does.
+ */
 export function withoutTopics({ metadata, assignment }: MemberBytes, hidden: ReadonlySet<string>): MemberBytes {
   const isVisible = ({ topic }: { readonly topic: string }): boolean => !hidden.has(topic)
   const shown = (userData: Uint8Array | null): Uint8Array | null => {
-    // Topic names are ASCII.
+    // Topic names are ASCII, so decoding byte by byte is enough to find them.
     const text = Array.from(userData ?? [], (byte) => String.fromCharCode(byte)).join('')
     return [...hidden].some((name) => text.includes(name)) ? null : userData
   }
@@ -138,7 +144,9 @@ export function withoutTopics({ metadata, assignment }: MemberBytes, hidden: Rea
   }
 }
 
-/** Some clients write a higher version than their fields have, or end after the topics. */
+/**
+ * Decodes a subscription leniently. Some clients declare a higher version than they write, or stop after the topics.
+ */
 function lenientSubscription(bytes: Uint8Array): Subscription | null {
   const topics = subscribedTopics(bytes)
   if (topics === null) return null
@@ -146,7 +154,7 @@ function lenientSubscription(bytes: Uint8Array): Subscription | null {
   return readSubscription(bytes) ?? tryDecode(Subscription, bytes, 0) ?? unknown
 }
 
-/** Encodes a value in the version of other bytes, or in the newest known one. */
+/** Encodes a value with the same version as `other`, capped at the newest known version. */
 function encodeWithSameVersion<T>(other: Uint8Array, schema: Schema<T>, value: T): Uint8Array {
   const version = Math.min(new Reader(other).int16(), LATEST_VERSION)
   const writer = new Writer()

@@ -4,9 +4,9 @@ import type { TopicAccess } from '../requests.ts'
 import { assignedPartitions } from './consumer-protocol.ts'
 import type { ClassicMembers } from './members.ts'
 
-/** The time for a change of topics to reach the broker that the leader asks for metadata. */
+/** The time allowed for a topic change to reach the broker from which the group leader fetches metadata. */
 const METADATA_DELAY_MS = 2000
-/** The time for the members to assign what the leader has just left out, as cooperative assignors do in a second round. */
+/** The time allowed for a follow-up rebalance to assign omitted partitions, as cooperative assignors do. */
 const FOLLOW_UP_MS = 30_000
 
 /** The topics that the members subscribe to; null if they are not consumers, or a subscription cannot be decoded. */
@@ -14,7 +14,7 @@ type Subscribed = ReadonlySet<string> | null
 
 interface Gap {
   readonly topic: string
-  /** The first partition of the topic that no member has. */
+  /** The topic's first unassigned partition. */
   readonly partition: number
 }
 
@@ -22,19 +22,20 @@ interface Gap {
 interface Comparison {
   readonly topicsHash: number
   readonly gaps: readonly Gap[]
-  /** The version of the cluster's topics up to which it is known to hold. */
+  /** The latest version of the topic metadata for which this result is known to be valid. */
   version: number
-  /** When the gaps cause a rebalance; null until they are noticed. */
+  /** When the unassigned partitions will trigger a rebalance, or null if they have not been noticed yet. */
   dueMs: number | null
 }
 
 /**
- * Finds the subscribed partitions that no member of a stable classic group has. The protocol leaves that to the leader,
- * which watches for changes since it assigned. A leader that has restarted as a static member, or was appointed in a
- * conversion, has not assigned and misses them.
+ * Finds subscribed partitions that no member of a stable classic group is assigned.
  *
- * An assignor may leave partitions out on purpose, so the coordinator requests one rebalance for each state of the
- * topics and then accepts the result.
+ * Normally the group leader notices topic changes since its last assignment. But a leader that restarted as a static
+ * member, or was appointed during a protocol conversion, never made an assignment and misses them.
+ *
+ * An assignor may omit partitions deliberately, so the coordinator requests only one rebalance per topic change and
+ * then accepts the result.
  */
 export class AssignmentCoverage {
   private readonly topics: TopicsView
@@ -47,7 +48,10 @@ export class AssignmentCoverage {
     this.members = members
   }
 
-  /** The hash of the topics for which a rebalance was requested, until their partitions are assigned. It is part of the group's record. */
+  /**
+   * The hash of the topic metadata for which a rebalance was already requested. It is stored in the group's record, and
+   * cleared once all partitions are assigned.
+   */
   get requestedHash(): number | undefined {
     return this.requested
   }
@@ -64,7 +68,10 @@ export class AssignmentCoverage {
     else comparison.dueMs = nowMs + FOLLOW_UP_MS
   }
 
-  /** Like `requestNow`, but only once, and after the members have had time to close the gap themselves. */
+  /**
+   * Like `requestNow`, but first gives the members time to assign the partitions themselves, and requests only one
+   * rebalance per topic change.
+   */
   requestIfDue(subscribed: Subscribed, leader: TopicAccess, nowMs: number): string | null {
     const comparison = this.compare(subscribed)
     if (firstVisible(comparison.gaps, leader) === null) {
@@ -77,7 +84,7 @@ export class AssignmentCoverage {
     return this.requestNow(subscribed, leader)
   }
 
-  /** Returns why the caller must start a rebalance; null if the topics that this member may describe are covered. */
+  /** Returns the reason to start a rebalance, or null if all partitions that this member may describe are assigned. */
   requestNow(subscribed: Subscribed, member: TopicAccess): string | null {
     const { gaps, topicsHash } = this.compare(subscribed)
     const gap = firstVisible(gaps, member)
@@ -86,7 +93,7 @@ export class AssignmentCoverage {
     return `${gap.topic} has no owner for partition ${gap.partition}`
   }
 
-  /** Decodes the assignments again only if a subscribed topic has changed. */
+  /** Compares the assignments with the subscribed topics. The result is cached until a subscribed topic changes. */
   private compare(subscribed: Subscribed): Comparison {
     const { topics, last } = this
     const names = subscribed ?? []
@@ -107,7 +114,10 @@ export class AssignmentCoverage {
     return changed === null || [...changed].some((name) => subscribed.has(name))
   }
 
-  /** An assignment that cannot be decoded may have any partition. */
+  /**
+   * Finds topics with unassigned partitions. Reports none if an assignment cannot be decoded, because it might contain
+   * them.
+   */
   private findGaps(subscribed: ReadonlySet<string>): readonly Gap[] {
     const owned = new Map(Array.from(subscribed, (topic) => [topic, new Set<number>()]))
     for (const { assignment } of this.members) {
@@ -123,7 +133,7 @@ export class AssignmentCoverage {
   }
 }
 
-/** A leader cannot assign a topic that it may not describe. */
+/** Returns the first gap in a topic that the member may describe, because a leader cannot assign other topics. */
 function firstVisible(gaps: readonly Gap[], { mayDescribe }: TopicAccess): Gap | null {
   return gaps.find(({ topic }) => mayDescribe?.(topic) ?? true) ?? null
 }

@@ -26,7 +26,7 @@ export function describeClassic(group: ClassicGroup): DescribeGroupResponse {
   }
 }
 
-/** The members for metrics and lag, with their partitions where the coordinator can decode them. */
+/** Describes the members for metrics and lag reports, including their partitions if the assignments can be decoded. */
 export function describeClassicMembers(group: ClassicGroup): GroupMemberView[] {
   const isReadable = group.state === 'Stable' && group.isConsumerProtocol
   return Array.from(group.members, ({ memberId, groupInstanceId, joinParams, assignment }) => ({

@@ -16,23 +16,31 @@ import { joinSucceeded, joinFailed, syncFailed } from './responses.ts'
 import { ClassicMembers } from './members.ts'
 
 const NOTHING = new Uint8Array(0)
-/** The minimum interval between checks of a group in which no member has rejoined. Clients may send a rebalance timeout of 0. */
+/**
+ * The minimum interval between checks of a group in which no member has rejoined. It prevents a busy loop when clients
+ * send a rebalance timeout of 0.
+ */
 const ABSENT_MS = 1000
 
 export type ClassicState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable'
 
 /**
- * A classic group: the members agree on a protocol, and their leader assigns the partitions. The coordinator only brings them together.
+ * A classic group: the members agree on a protocol, and their leader assigns the partitions. The coordinator only
+ * synchronizes them.
  *
- * | state               | what happens                                     | next state                                                     |
- * |---------------------|--------------------------------------------------|----------------------------------------------------------------|
- * | Empty               | no members; there may be offsets                 | PreparingRebalance when a member joins                         |
- * | PreparingRebalance  | JoinGroup requests wait until all members joined | CompletingRebalance with a new generation; Empty without members |
- * | CompletingRebalance | SyncGroup requests wait for the leader's one     | Stable, with a record; PreparingRebalance when members change  |
- * | Stable              | members send heartbeats                          | PreparingRebalance when members, subscriptions or topics change |
+ * | state | what happens | next state |
+ * |---------------------|------------------------------------------|---------------------------------------------------|
+ * | Empty | no members; there may be offsets | PreparingRebalance when a member joins |
+ * | PreparingRebalance | JoinGroup waits for all members to join | CompletingRebalance with a new generation; |
+ * | | | Empty if no members remain |
+ * | CompletingRebalance | SyncGroup waits for the leader's request | Stable, which writes a record; |
+ * | | | PreparingRebalance when members change |
+ * | Stable | members send heartbeats | PreparingRebalance when members, subscriptions |
+ * | | | or topics change |
  *
- * Stable and Empty generations are written to the log. A coordinator that takes over during a rebalance knows the members of the last record,
- * and the others rejoin. What they cannot correct that way is written before a client is notified: see `writeUnfinished`.
+ * Stable and Empty generations are written to the log. A coordinator that takes over during a rebalance knows only the
+ * members in the last record, and newer members rejoin. Changes that a rejoin cannot recover are written before any
+ * client learns of them: see `writeUnfinished`.
  */
 export class ClassicGroup {
   readonly type = 'classic'
@@ -49,17 +57,17 @@ export class ClassicGroup {
   /** The time of the last state change; -1 when an old record does not contain it. */
   stateMs = -1
   /**
-   * The current members have not been assigned their partitions by a leader. The group's record then has no leader, so
-   * that a new coordinator starts a rebalance too.
+   * True while no leader has assigned partitions to the current members. The group's record is then written without a
+   * leader, so that a new coordinator also starts a rebalance.
    */
   needsRebalance = false
-  /** The log contains a record of the group itself. */
+  /** Whether the log contains a metadata record for this group, as opposed to only its offsets. */
   isWritten = false
-  /** A lower bound for the next timeout. */
+  /** The earliest time at which one of the group's timeouts can expire. */
   dueMs = Number.POSITIVE_INFINITY
-  /** Set in the state PreparingRebalance. */
+  /** The current join phase, or null unless the state is PreparingRebalance. */
   joinPhase: JoinPhase | null = null
-  /** When members that sent no SyncGroup are removed. */
+  /** The deadline for SyncGroup. Members that have not sent it by then are removed. */
   syncDueMs = Number.POSITIVE_INFINITY
   /** The topics that the members subscribe to; null when they are unknown. */
   private topics: ReadonlySet<string> | null = null
@@ -108,7 +116,7 @@ export class ClassicGroup {
     return this.topics !== null
   }
 
-  /** Takes the place of a group of the consumer protocol that has no members. */
+  /** Initializes this group as the replacement for an empty consumer group (KIP-848). */
   replaceEmptyGroup({ generation, emptyMs }: { readonly generation: number; readonly emptyMs: number }): void {
     this.protocolType = CONSUMER_PROTOCOL
     this.generation = generation
@@ -135,7 +143,7 @@ export class ClassicGroup {
     this.dueMs = Math.min(this.dueMs, atMs)
   }
 
-  /** Restarts the session timeout of a member, after a request of it or a response to it. */
+  /** Restarts a member's session timeout. Called when the member sends a request or is sent a response. */
   restartSession(member: ClassicMember, nowMs: number): void {
     member.sessionDueMs = nowMs + member.joinParams.sessionTimeoutMs
     this.wakeAt(member.sessionDueMs)
@@ -205,12 +213,18 @@ export class ClassicGroup {
 
   // Rebalances
 
-  /** Rebalances if a partition has no owner. Call this at a heartbeat of the leader, which is then there to assign. It writes no record. */
+  /**
+   * Starts a rebalance if a partition has no owner, without writing a record. Call this on a heartbeat from the leader,
+   * which shows that the leader is alive to compute the assignment.
+   */
   checkCoverage(leader: TopicAccess, call: CallContext): void {
     if (this.state === 'Stable') this.closeGap(this.coverage.requestIfDue(this.topics, leader, call.nowMs), call)
   }
 
-  /** The same without a delay, after the restart of a member whose previous process would have rejoined for that partition. */
+  /**
+   * Like `checkCoverage`, but without a delay. Called when a member restarts, because the new process does not know
+   * that the old process had to rejoin for an unowned partition.
+   */
   checkCoverageAfterRestart(member: TopicAccess, call: CallContext): void {
     if (this.state === 'Stable') this.closeGap(this.coverage.requestNow(this.topics, member), call)
   }
@@ -323,7 +337,7 @@ export class ClassicGroup {
     out.respond(this.groupId, join, response)
   }
 
-  /** Returns false when the member was not waiting for its assignment. */
+  /** Responds to the member's waiting SyncGroup request. Returns false if no request was waiting. */
   respondToSync(member: ClassicMember, out: GroupDecisionBuilder, error: ErrorCode): boolean {
     const { sync } = member
     if (sync === null) return false
@@ -346,12 +360,13 @@ export class ClassicGroup {
   }
 
   /**
-   * Writes the members during a rebalance, without a leader, so that a new coordinator rebalances them. It would otherwise wait for the
-   * session of a member that has left, or fence a static member:
+   * Writes the member list in the middle of a rebalance. The record has no leader, so a new coordinator starts a
+   * rebalance. Without this record, the new coordinator would wait for the session of a departed member to expire, or
+   * would fence a static member:
    *
-   * 1. Instance A, stored as member a1, restarts during a rebalance. Its JoinGroup response has the member id a2.
+   * 1. Instance A, stored as member a1, restarts during a rebalance and is given the member id a2.
    * 2. The coordinator fails before the leader's SyncGroup. Its successor loads a1.
-   * 3. A's next request names a2 and gets FENCED_INSTANCE_ID, which is fatal for a client.
+   * 3. A's next request uses a2 and fails with FENCED_INSTANCE_ID, which is fatal for a client.
    */
   writeUnfinished(out: GroupDecisionBuilder): void {
     const { protocolType, generation, stateMs, members } = this
@@ -377,12 +392,12 @@ export class ClassicGroup {
     if (this.isWritten) out.record({ name: 'groupMetadata', key: { groupId: this.groupId }, value: null })
   }
 
-  /** A record contains the whole state of the group and replaces it. */
+  /** Replaces the whole state of the group with the state in the record. */
   replay({ value }: RecordNamed<'groupMetadata'>): void {
     if (value === null) return
     this.isWritten = true
     const isUnfinished = value.leader === null && value.members.length > 0
-    // The rebalance that has written the record continues.
+    // The rebalance in progress wrote this record itself, so leave its state untouched.
     if (isUnfinished && this.isRebalancing) return
     this.protocolType = value.protocolType
     this.generation = value.generation

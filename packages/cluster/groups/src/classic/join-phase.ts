@@ -1,12 +1,12 @@
 /** The phase of a rebalance in which members may join. */
 export class JoinPhase {
   dueMs: number
-  /** The first rebalance of an empty group, which waits for more members. */
+  /** True for the first rebalance of an empty group, which waits for more members to join. */
   readonly isInitial: boolean
-  /** A member joined since the phase was last extended. */
+  /** Whether a member has joined since the phase was last extended. */
   hasNewMembers = false
   private delayMs: number
-  /** By how much the phase can still be extended. */
+  /** The time left for further extensions of the phase. */
   private remainingMs: number
 
   private constructor(dueMs: number, isInitial: boolean, delayMs: number, remainingMs: number) {
@@ -16,17 +16,20 @@ export class JoinPhase {
     this.remainingMs = remainingMs
   }
 
-  /** Lasts until all members have joined, at most until `dueMs`. */
+  /** Creates a phase that ends when all members have joined, or at `dueMs` at the latest. */
   static untilMs(dueMs: number): JoinPhase {
     return new JoinPhase(dueMs, false, 0, 0)
   }
 
-  /** Lasts `delayMs`, and is extended by as much while new members join, up to `timeoutMs` in total. */
+  /**
+   * Creates a group's first join phase. It lasts `delayMs`, and is extended by `delayMs` as long as new members keep
+   * joining, up to a total of `timeoutMs`.
+   */
   static initial(nowMs: number, delayMs: number, timeoutMs: number): JoinPhase {
     return new JoinPhase(nowMs + delayMs, true, delayMs, Math.max(timeoutMs - delayMs, 0))
   }
 
-  /** Call this at `dueMs`. Returns false when the phase is over. */
+  /** Extends the phase if new members have joined. Call this at `dueMs`. Returns false if the phase is over. */
   extend(nowMs: number): boolean {
     if (!this.hasNewMembers || this.remainingMs === 0) return false
     const delayMs = Math.min(this.delayMs, this.remainingMs)

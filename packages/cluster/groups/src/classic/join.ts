@@ -32,13 +32,19 @@ export function joinGroup(group: ClassicGroup, request: JoinGroup, call: CallCon
   }
 }
 
-/** The member that rejoins, or that is replaced because its instance id is used by another process now. */
+/**
+ * Finds the existing member that a JoinGroup refers to: a member that rejoins, or a static member whose instance id a
+ * new process is taking over.
+ */
 function knownMember({ members }: ClassicGroup, { memberId, groupInstanceId }: JoinGroup): ClassicMember | null {
   const isReplaced = memberId === '' && groupInstanceId !== null
   return members.get(isReplaced ? (members.staticMemberId(groupInstanceId) ?? '') : memberId)
 }
 
-/** During a rebalance only members that have joined count, so the last ones to join are rejected. */
+/**
+ * Whether the group has room for the member. During a rebalance, only members that have already joined count towards
+ * the limit, so the last to join are rejected.
+ */
 function hasCapacity(group: ClassicGroup, known: ClassicMember | null): boolean {
   const { maxSize } = group.config
   switch (group.state) {
@@ -80,7 +86,8 @@ function joinUnknown(group: ClassicGroup, request: JoinGroup, call: CallContext,
     if (replaced === null) addMember(group, request, memberId, call)
     else replaceStatic(group, request, replaced, memberId, call)
   } else if (request.requireKnownMemberId) {
-    // Without this step a client that misses the first response would leave a dead member behind with every retry.
+    // Make the client rejoin with its member id. Otherwise a client that misses the first response would leave a dead
+    // member behind with every retry.
     const untilMs = call.nowMs + request.sessionTimeoutMs
     group.pending.add(memberId, untilMs)
     group.wakeAt(untilMs)
@@ -112,8 +119,8 @@ function rejoin(group: ClassicGroup, request: JoinGroup, member: ClassicMember, 
       return
     case 'CompletingRebalance':
     case 'Stable':
-      // The member may have missed the response of this generation. But a leader that joins a stable group asks for a
-      // new assignment.
+      // The member may have missed this generation's response, so send it again. The exception is the leader of a
+      // stable group, which rejoins to request a new assignment.
       if (same && !(isLeader && group.state === 'Stable')) {
         group.restartSession(member, nowMs)
         out.respond(group.groupId, request.reply, joinSucceeded(group, member))
@@ -128,7 +135,7 @@ function rejoin(group: ClassicGroup, request: JoinGroup, member: ClassicMember, 
   group.membersChanged(call)
 }
 
-/** A second JoinGroup of a member replaces the first one. */
+/** Holds a JoinGroup until the join phase ends, replacing any earlier JoinGroup from the same member. */
 function awaitJoin(group: ClassicGroup, request: JoinGroup, member: ClassicMember, call: CallContext): void {
   group.respondToJoin(member, call.out, joinFailed(member.memberId, ErrorCode.REBALANCE_IN_PROGRESS))
   group.members.setJoinParams(member, copyJoinParams(request))
@@ -136,9 +143,11 @@ function awaitJoin(group: ClassicGroup, request: JoinGroup, member: ClassicMembe
 }
 
 /**
- * A static member that restarts joins without a member id and replaces its previous incarnation, which is fenced. No rebalance
- * is needed while the group is stable, and its protocol and the topics of the member stay the same. But the new process does not know
- * that the old one had to rejoin: as the leader for new partitions, or to pass on those that it revoked.
+ * Replaces a static member that has restarted and joins without a member id. The old process is fenced.
+ *
+ * A stable group normally needs no rebalance if its protocol and the member's topics are unchanged. However, the old
+ * process may have been about to rejoin, to assign new partitions as the leader or to hand over revoked partitions, and
+ * the new process does not know this.
  */
 function replaceStatic(
   group: ClassicGroup,
@@ -176,15 +185,19 @@ function replaceStatic(
 }
 
 /**
- * What a member subscribes to, for comparison. Consumers also send what they own and data of their assignor, which are
- * different after a restart. Other types of members have no topics that the coordinator knows; their assignment stays.
+ * Returns a key for comparing a member's subscribed topics across a restart. It omits owned partitions and assignor
+ * data, which change on every restart. The topics of non-consumer members are unknown, so those members always keep
+ * their assignment.
  */
 function subscriptionKey({ isConsumerProtocol, protocol }: ClassicGroup, member: ClassicMember): string {
   const topics = isConsumerProtocol ? subscribedTopics(member.metadata(protocol)) : null
   return JSON.stringify(topics?.toSorted() ?? [])
 }
 
-/** The prefix can be as long as a string of the protocol; the member id must fit into one too. */
+/**
+ * The maximum length of a member id's prefix. Longer prefixes are truncated so that the whole id fits into a protocol
+ * string.
+ */
 const MAX_PREFIX = 255
 
 /** Generates a unique member id: the prefix and a random UUID. */

@@ -20,7 +20,10 @@ export class ClassicMember {
   assignment: Uint8Array = NOTHING
   /** When the session expires without another request. A member that waits for a response cannot time out. */
   sessionDueMs = Number.POSITIVE_INFINITY
-  /** A new member does not know its id yet and cannot send heartbeats, so it can time out while it waits. */
+  /**
+   * True for a member that does not know its id yet. It cannot send heartbeats, so unlike other members it can time out
+   * while it waits for a response.
+   */
   isNew = false
   /** Set while a JoinGroup of the member waits for its response. */
   join: Reply<JoinGroupResponse> | null = null
@@ -35,7 +38,7 @@ export class ClassicMember {
     this.joinParams = joinParams
   }
 
-  /** The id that a static member keeps when it restarts. */
+  /** The instance id of a static member, which survives restarts, or else the member id. */
   get identity(): string {
     return this.groupInstanceId ?? this.memberId
   }
@@ -52,7 +55,7 @@ export class ClassicMember {
     return this.joinParams.protocols.find(({ name }) => name === protocol)?.metadata ?? NOTHING
   }
 
-  /** What the client and its leader have sent about the member. */
+  /** The combined size of the member's protocol metadata and its assignment. */
   get bytes(): number {
     return protocolBytes(this.joinParams.protocols) + this.assignment.length
   }
@@ -83,7 +86,7 @@ export function copyJoinParams(request: JoinGroup): JoinParams {
   }
 }
 
-/** Compares names, order and bytes. */
+/** Whether two protocol lists have the same names and metadata bytes, in the same order. */
 export function sameProtocols(some: readonly SupportedProtocol[], others: readonly SupportedProtocol[]): boolean {
   return (
     some.length === others.length &&
@@ -95,8 +98,8 @@ export function sameProtocols(some: readonly SupportedProtocol[], others: readon
 }
 
 /**
- * The limit for all subscription bytes of a classic member in a consumer group. Its record must fit into a batch with
- * the group's other records.
+ * The maximum total size of a classic member's subscription metadata in a consumer group. The member's record must fit
+ * into one batch with the group's other records.
  */
 const MAX_METADATA_BYTES = 4 * 1024 * 1024
 
@@ -108,7 +111,7 @@ export function metadataBytes(protocols: readonly SupportedProtocol[]): number {
   return protocols.reduce((sum, { metadata }) => sum + metadata.length, 0)
 }
 
-/** What the protocols of a member contribute to `GroupView.memberBytes`. */
+/** The size of a member's protocol names and metadata, as counted in `GroupView.memberBytes`. */
 export function protocolBytes(protocols: readonly SupportedProtocol[]): number {
   return protocols.reduce((sum, { name, metadata }) => sum + name.length + metadata.length, 0)
 }

@@ -9,7 +9,7 @@ export class ClassicMembers {
   private readonly staticMembers = new Map<string, string>()
   /** How many members support each protocol. */
   private readonly protocolCounts = new Map<string, number>()
-  /** Null only when there are no members. */
+  /** The leader's member id, or null if the group has no members. */
   leader: string | null = null
 
   get size(): number {
@@ -92,7 +92,7 @@ export class ClassicMembers {
     this.count(member, 1)
   }
 
-  /** Whether all members support one of these protocols. What `changing` supports does not count. */
+  /** Whether at least one of these protocols is supported by every member except `changing`. */
   supportsOneOf(names: readonly string[], changing: ClassicMember | null): boolean {
     const others = this.members.size - (changing === null ? 0 : 1)
     const own = (name: string): number => (changing?.supports(name) === true ? 1 : 0)
@@ -125,7 +125,7 @@ export class ClassicMembers {
     return false
   }
 
-  /** The topics that all members together subscribe to; null when a subscription cannot be decoded. */
+  /** The union of all members' subscribed topics, or null if a subscription cannot be decoded. */
   topics(protocol: string | null): ReadonlySet<string> | null {
     const topics = new Set<string>()
     for (const member of this.members.values()) {

@@ -60,9 +60,10 @@ export function leaveGroup(group: ClassicGroup, request: LeaveGroup, call: CallC
   }))
   call.out.respond(group.groupId, request.reply, { error: ErrorCode.NONE, members })
   if (!members.some(({ error }) => error === ErrorCode.NONE)) return
-  // A client that received a member id and not joined with it has no partitions.
+  // A pending member id has no partitions, so only the departure of a full member requires a rebalance.
   const hasLeft = group.members.size < size
-  // A record has all members, so a group that shuts down does not write one for each of them. The sessions of static members can be very long.
+  // Each record lists all members, so writing one per departure would be costly when a group shuts down. Write only for
+  // the first departure, and for static members, whose sessions can be very long.
   const mustWrite = hasLeft && (group.state === 'Stable' || members.some((one) => one.groupInstanceId !== null))
   if (group.state === 'PreparingRebalance') group.maybeCompleteJoin(call)
   else if (hasLeft) group.prepareRebalance(call)

@@ -1,4 +1,4 @@
-/** Far more than the members that start at the same time. */
+/** The limit on pending member ids, far above the number of members that normally start at once. */
 const MAX_PENDING = 10_000
 
 /** Member ids that were sent to clients which have not joined with them yet. */
@@ -22,7 +22,7 @@ export class PendingMembers {
     this.dueMs.set(memberId, untilMs)
   }
 
-  /** Returns false when the id is unknown. */
+  /** Removes a pending member id. Returns false if the id is unknown. */
   remove(memberId: string): boolean {
     return this.dueMs.delete(memberId)
   }
@@ -38,7 +38,7 @@ export class PendingMembers {
     return this.dueMs.size < before
   }
 
-  /** When the first id is dropped; Infinity when there is none. */
+  /** The time at which the next pending id expires, or Infinity if there are none. */
   get earliestDueMs(): number {
     let earliest = Number.POSITIVE_INFINITY
     for (const dueMs of this.dueMs.values()) earliest = Math.min(earliest, dueMs)

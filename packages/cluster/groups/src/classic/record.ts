@@ -3,7 +3,7 @@ import { ClassicMember } from './member.ts'
 import type { JoinParams } from './member.ts'
 import type { ClassicMembers } from './members.ts'
 
-/** The largest record that can be written. A generation that does not fit must not start. */
+/** The maximum size of a group's record. A generation whose record would be larger must not start. */
 const MAX_RECORD_BYTES = 15 * 1024 * 1024
 
 type StoredGroup = ValueOf<'groupMetadata'>
@@ -15,7 +15,6 @@ interface DurableGroup extends Omit<StoredGroup, 'leader' | 'members' | 'request
   readonly needsRebalance: boolean
 }
 
-/** The value of the group's record. */
 export function toRecordValue(
   { protocolType, generation, protocol, stateMs, members, needsRebalance }: DurableGroup,
   requestedHash: number | undefined,
@@ -49,7 +48,7 @@ function toStoredMember(member: ClassicMember, protocol: string | null): StoredM
   }
 }
 
-/** Whether the record may be too large to be written, by its largest possible size. */
+/** Whether a worst-case estimate of the group's record size exceeds the limit. */
 export function mayExceedRecord({ protocol, members }: DurableGroup): boolean {
   let bytes = 0
   for (const member of members) {
@@ -63,7 +62,7 @@ export function mayExceedRecord({ protocol, members }: DurableGroup): boolean {
   return bytes > MAX_RECORD_BYTES
 }
 
-/** Updates the members from a record. Known members keep their object. */
+/** Updates the members from a record, reusing the objects of members that already exist. */
 export function restore(members: ClassicMembers, { members: stored, leader, protocol }: StoredGroup): void {
   const storedIds = new Set(stored.map(({ memberId }) => memberId))
   for (const member of members) if (!storedIds.has(member.memberId)) members.remove(member)
@@ -81,17 +80,21 @@ function restoreMember(members: ClassicMembers, stored: StoredMember, protocol: 
   } else if (!isJustWritten(known, stored, protocol)) members.setJoinParams(known, storedJoinParams(stored, protocol))
 }
 
-/** A record contains only the metadata for the protocol that the group chose. It stands for the others until the member rejoins. */
+/**
+ * Rebuilds a member's join parameters from a record. The record stores metadata only for the selected protocol, so that
+ * metadata is used for all of the member's protocols until it rejoins.
+ */
 function storedJoinParams(stored: StoredMember, protocol: string): JoinParams {
   const { clientId, clientHost, rebalanceTimeoutMs, sessionTimeoutMs } = stored
   const protocols = (stored.protocols ?? [protocol]).map((name) => ({ name, metadata: stored.subscription }))
-  // Records of version 0 have one timeout for both.
+  // Version 0 records have no rebalance timeout, so use the session timeout instead.
   const timeoutMs = rebalanceTimeoutMs < 0 ? sessionTimeoutMs : rebalanceTimeoutMs
   return { clientId, clientHost, sessionTimeoutMs, rebalanceTimeoutMs: timeoutMs, protocols }
 }
 
 /**
- * A record that was just written refers to the member's own bytes. The member then knows more than the record contains.
+ * Whether the record was just built from this member, which shows in their sharing one metadata buffer. If so, the
+ * member in memory is more complete than the record and must not be overwritten.
  */
 function isJustWritten(member: ClassicMember, stored: StoredMember, protocol: string): boolean {
   return member.supports(protocol) && member.metadata(protocol) === stored.subscription

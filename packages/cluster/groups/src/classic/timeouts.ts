@@ -5,7 +5,7 @@ import type { ClassicMember } from './member.ts'
 import type { PendingMembers } from './pending-members.ts'
 import type { ClassicMembers } from './members.ts'
 
-/** The parts of a classic group that time out, and what happens then. */
+/** The state and callbacks of a classic group that timeout handling needs. */
 interface TimedGroup {
   readonly members: ClassicMembers
   readonly pending: PendingMembers

@@ -156,7 +156,10 @@ function heartbeatOutcome(reconciler: GroupReconciler, request: Heartbeat, nowMs
   return ErrorCode.REBALANCE_IN_PROGRESS
 }
 
-/** There is a newer target, the member must revoke partitions, or partitions have become free for it. */
+/**
+ * Whether a classic member must rejoin: there is a newer target assignment, it must revoke partitions, or partitions
+ * that it was waiting for are now free.
+ */
 function hasToRejoin(reconciler: GroupReconciler, member: Member): boolean {
   if (member.current.memberEpoch < reconciler.replayed.targetEpoch || member.isRevoking) return true
   return member.current.state === MemberState.waiting && !reconciler.waitsForOthers(member)

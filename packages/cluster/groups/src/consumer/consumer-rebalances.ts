@@ -3,7 +3,7 @@ import { RebalanceHistory } from '../rebalance-history.ts'
 import { Moves } from '../moves.ts'
 import type { Rebalance } from '../shard-interface.ts'
 
-/** The owner of each partition by instance id or member id; null when it had none. */
+/** Maps each partition to its owner's instance id or member id, or to null if it had no owner. */
 type Owners = ReadonlyMap<Uuid, Map<number, string | null>>
 
 /** The rebalances of a consumer group. A rebalance completes when all members have reached their target assignment. */
@@ -11,7 +11,7 @@ export class ConsumerRebalances extends RebalanceHistory {
   /** The former owners of the partitions that have moved in the current rebalance. */
   private owners = new Map<Uuid, Map<number, string | null>>()
 
-  /** A partition moves away from `owner`. */
+  /** Records that a partition is moving away from `owner`. */
   ownerChanged(topic: Uuid, partition: number, owner: string | null): void {
     if (!this.inProgress) return
     const partitions = this.owners.get(topic)
@@ -30,7 +30,7 @@ export class ConsumerRebalances extends RebalanceHistory {
   }
 }
 
-/** The partitions with another owner than before. A partition without an owner has not moved. */
+/** Returns the partitions whose owner has changed. Partitions that now have no owner are not counted. */
 function computeMoves(owners: Owners, ownerOf: (topic: Uuid, partition: number) => string | null): Moves {
   const moves = new Moves()
   for (const [topic, partitions] of owners) {

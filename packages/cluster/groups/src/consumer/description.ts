@@ -58,7 +58,7 @@ function describeMember(
   }
 }
 
-/** The partitions that a member may read, and those that it has not given up yet: nobody else reads them. */
+/** Returns the partitions that a member holds exclusively: those assigned to it and those it is still revoking. */
 function ownedByMember({ assigned, revoking }: Member['current']): ReadonlyMap<Uuid, readonly number[]> {
   const held = new Map<Uuid, readonly number[]>()
   for (const [id, partitions] of [...assigned, ...revoking])

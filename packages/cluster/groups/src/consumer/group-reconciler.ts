@@ -21,7 +21,7 @@ export interface ConsumerContext {
   readonly config: GroupsConfig
   readonly topics: TopicsView
   readonly random: Random
-  /** Shared by all groups of a shard. */
+  /** The list of topic names, shared by all groups of a shard. */
   readonly names: TopicNames
 }
 
@@ -29,11 +29,11 @@ type AssignorName = 'uniform' | 'range'
 
 const ASSIGNORS: Readonly<Record<AssignorName, Assignor>> = { uniform, range }
 
-/** In Kafka a new group has epoch 2 after its first member has joined. Tools compare this number. */
+/** Chosen so that a new group has epoch 2 after its first member joins, as in Kafka. Tools compare this number. */
 const FIRST_EPOCH = 1
 /**
- * The limit for a group that becomes classic: all its members must fit into one record. A larger group stays a consumer
- * group.
+ * The size limit for downgrading to a classic group, which stores all members in one record. A larger group stays a
+ * consumer group.
  */
 const MAX_CLASSIC_BYTES = 8 * 1024 * 1024
 
@@ -43,11 +43,11 @@ export interface Reconciled {
   readonly before: CurrentAssignment
 }
 
-/** What a member of either protocol sent about itself. */
+/** The metadata from a member's request, in either the classic or the consumer protocol. */
 export interface MemberUpdate {
   readonly memberId: string
   readonly metadata: MemberMetadata
-  /** The member was not in the group before. */
+  /** True if the member was not in the group before. */
   readonly isNew: boolean
 }
 
@@ -59,15 +59,15 @@ export interface MemberUpdate {
 export class GroupReconciler {
   readonly groupId: string
   readonly context: ConsumerContext
-  /** The state that the group's records build, including records that are not committed yet. */
+  /** The state built from the group's records, including records that are not committed yet. */
   readonly replayed: ConsumerGroupState
   readonly subscriptions: Subscriptions
   readonly history = new ConsumerRebalances()
   /** A lower bound for the next time at which `tick` has something to do. */
   dueMs = Number.POSITIVE_INFINITY
   /**
-   * Members were removed and their partitions not assigned to others, because the group becomes a classic one that
-   * rebalances.
+   * True if the partitions of removed members were left unassigned, because the group is about to become a classic
+   * group and will rebalance then.
    */
   private hasUnassigned = false
 
@@ -100,14 +100,14 @@ export class GroupReconciler {
     return bytes <= MAX_CLASSIC_BYTES
   }
 
-  /** All partitions are assigned, and every member has reached its target. */
+  /** Whether all partitions are assigned and every member has reached its target assignment. */
   get isStable(): boolean {
     return !this.hasUnassigned && this.replayed.state() === 'Stable'
   }
 
   // Members
 
-  /** A new process takes over the instance id and the partitions of the old one. */
+  /** Transfers a static member's instance id and partitions from its old member id to the new one. */
   replace(oldId: string, newId: string, out: GroupDecisionBuilder): void {
     const old = this.replayed.members.get(oldId) as Member
     const target = this.replayed.targets.get(oldId)
@@ -143,7 +143,7 @@ export class GroupReconciler {
       for (const record of memberTombstones(this.memberKey(memberId))) call.out.record(record)
       this.subscriptions.permissions.forget(memberId)
     }
-    // The remaining classic members stay in this epoch, so they can still commit.
+    // Do not bump the epoch before a downgrade, so that the remaining classic members can still commit.
     if (this.becomesClassic) {
       this.hasUnassigned = true
       return
@@ -185,8 +185,8 @@ export class GroupReconciler {
   }
 
   /**
-   * Computes the target assignment for the current epoch. If the last one is too recent, `tick` does it later, for all
-   * changes until then.
+   * Computes the target assignment for the current epoch. If the previous assignment is too recent, the work is
+   * deferred to `tick`, which handles all accumulated changes at once.
    */
   private updateTargetAssignment({ nowMs, out }: CallContext): void {
     const { replayed, groupId } = this
@@ -202,7 +202,10 @@ export class GroupReconciler {
     this.hasUnassigned = false
   }
 
-  /** Whether a member's target has a topic that it may no longer describe. The next assignment must not wait then. */
+  /**
+   * Whether a member's target includes a topic that the member is no longer authorized to describe. If so, the next
+   * assignment must not be delayed.
+   */
   private get hasHiddenTarget(): boolean {
     for (const { memberId, metadata } of this.replayed.members.values())
       for (const name of metadata.hiddenTopics) {
@@ -246,7 +249,7 @@ export class GroupReconciler {
     return owner === null || owner === member.memberId
   }
 
-  /** Whether other members still own partitions that this member is to get. */
+  /** Whether other members still own partitions in this member's target assignment. */
   waitsForOthers(member: Member): boolean {
     for (const [topic, partitions] of this.replayed.targets.get(member.memberId) ?? NO_PARTITIONS)
       if (partitions.some((partition) => !this.isFreeFor(member, topic, partition))) return true

@@ -8,12 +8,10 @@ interface MemberKey {
   readonly memberId: string
 }
 
-/** The target assignment of a member. */
 export function targetRecord(key: MemberKey, target: Assignment): ConsumerRecord {
   return { name: 'targetMember', key, value: { topics: targetPartitions(target) } }
 }
 
-/** The current assignment of a member. */
 export function currentRecord(key: MemberKey, current: CurrentAssignment): ConsumerRecord {
   const { memberEpoch, previousEpoch, state } = current
   const assigned = heldPartitions(current.assigned)

@@ -55,7 +55,7 @@ export class ConsumerGroupState {
     this.owners = new PartitionOwners(onOwnerChange)
   }
 
-  /** False when the log has no records of the group (any more). */
+  /** Whether the log currently holds any records for this group. */
   get exists(): boolean {
     return this.epoch !== 0 || this.members.size > 0
   }
@@ -65,7 +65,7 @@ export class ConsumerGroupState {
     return this.members.size - this.classics
   }
 
-  /** Whether all classic members support one of these protocols. What `changing` supports does not count. */
+  /** Whether at least one of these protocols is supported by every classic member except `changing`. */
   supportsOneOf(protocols: readonly string[], changing: Member | null): boolean {
     const own = changing?.metadata.classic ?? null
     const others = this.classics - (own === null ? 0 : 1)
@@ -209,7 +209,7 @@ class NameCounts {
     else this.counts.delete(text)
   }
 
-  /** How many different names there are. */
+  /** The number of distinct names. */
   get size(): number {
     return this.counts.size
   }

@@ -33,7 +33,7 @@ export class ConsumerGroup {
     return this.reconciler.replayed
   }
 
-  /** False when the log has no records of the group (any more). */
+  /** Whether the log currently holds any records for this group. */
   get exists(): boolean {
     return this.replayed.exists
   }
@@ -100,12 +100,14 @@ export class ConsumerGroup {
     return this.replayed.emptyMs
   }
 
-  /** Earlier versions did not write when a group lost its last member. Such a group is treated as empty from now. */
+  /**
+   * Records the current time as the time the group became empty, if that is missing. Earlier versions did not store it.
+   */
   backfillEmptyTime(out: GroupDecisionBuilder): void {
     if (this.exists && this.size === 0 && this.emptyMs === -1) this.reconciler.recordEpoch(this.generation, out)
   }
 
-  /** Whether all patterns have been compared with all topics. */
+  /** Whether every subscription pattern has been matched against all topic names. */
   get knowsSubscriptions(): boolean {
     return !this.reconciler.subscriptions.isIncomplete
   }

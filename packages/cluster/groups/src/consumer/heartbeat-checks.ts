@@ -4,7 +4,7 @@ import type { GroupsConfig } from '../config.ts'
 import type { ConsumerHeartbeat } from '../requests.ts'
 
 export const LEAVE = -1
-/** Sent by a static member that will come back. */
+/** The member epoch that a static member sends when it leaves and intends to return. */
 export const LEAVE_TEMPORARILY = -2
 
 /** An error code, and a message for the log of the client. */
@@ -18,8 +18,8 @@ export function rejection(error: ErrorCode, message: string): Rejection {
 }
 
 /**
- * The response to a member of a group that is gone, or has become a classic one while the member was paused. It rejoins. Kafka returns GROUP_ID_NOT_FOUND,
- * which is fatal to Java's consumer.
+ * Rejects a member whose group was deleted or downgraded while the member was paused. UNKNOWN_MEMBER_ID makes it
+ * rejoin. Kafka returns GROUP_ID_NOT_FOUND here, which is fatal to the Java consumer.
  */
 export function notMember({ memberId }: Pick<ConsumerHeartbeat, 'memberId'>, reason: string): Rejection {
   return rejection(ErrorCode.UNKNOWN_MEMBER_ID, `member ${memberId} is not in the group: ${reason}`)
@@ -38,7 +38,7 @@ export function validateHeartbeat(request: ConsumerHeartbeat, config: GroupsConf
   )
 }
 
-/** The limit for all topic names of a subscription, in characters. They are stored in one record. */
+/** The maximum total length of a subscription's topic names, in characters. They must fit into one record. */
 const MAX_NAMES = 250_000
 
 function invalidFields(request: ConsumerHeartbeat): string | null {
@@ -47,7 +47,10 @@ function invalidFields(request: ConsumerHeartbeat): string | null {
 
 type StoredFields = Pick<ConsumerHeartbeat, 'groupId' | 'memberId' | 'instanceId' | 'rackId' | 'topicNames'>
 
-/** Checks that the fields of a heartbeat fit into records. `advice` ends the message about a subscription that is too long. */
+/**
+ * Checks that the fields of a heartbeat fit into records. `advice` is appended to the error message if the subscription
+ * is too long.
+ */
 export function tooLongField(
   { groupId, memberId, instanceId, rackId, topicNames }: StoredFields,
   advice: string,
@@ -78,7 +81,7 @@ function invalidField(request: ConsumerHeartbeat): string | null {
   return null
 }
 
-/** A member that joins must send all its fields. */
+/** Returns an error message if a joining member has omitted a required field, or else null. */
 function missingField(request: ConsumerHeartbeat): string | null {
   if (request.rebalanceTimeoutMs < 0) return 'a joining member must send its rebalance timeout'
   if (request.owned === null || request.owned.some(({ partitions }) => partitions.length > 0))

@@ -12,8 +12,8 @@ import { mergeMetadata } from './member-metadata.ts'
 import { MemberState } from './reconciliation.ts'
 
 /**
- * The heartbeat interval during a rebalance. The coordinator cannot notify members that partitions have become free, so
- * they must ask more often. The interval grows with the group, which limits it to a hundred heartbeats a second.
+ * The heartbeat interval during a rebalance. The coordinator cannot notify members of freed partitions, so they must
+ * poll more often. Large groups use a longer interval, to stay within 100 heartbeats per second.
  */
 const REBALANCING_HEARTBEAT_MS = 500
 const REBALANCING_HEARTBEAT_PER_MEMBER_MS = 10
@@ -38,7 +38,6 @@ export function handleHeartbeat(
   return request.memberEpoch === 0 ? join(reconciler, request, call) : regularHeartbeat(reconciler, request, call)
 }
 
-/** The response to a rejected heartbeat. */
 export function errorResponse({ error, message }: Rejection): ConsumerHeartbeatResponse {
   return { error, message, memberId: null, memberEpoch: 0, heartbeatIntervalMs: 0, assignment: null }
 }
@@ -50,7 +49,10 @@ function leave(reconciler: GroupReconciler, request: ConsumerHeartbeat, call: Ca
   return leaveResponse(request)
 }
 
-/** The member keeps its partitions except for those that it must revoke, because its process is shutting down. */
+/**
+ * Handles a static member that shuts down and will return. It keeps its assigned partitions, but any that it was
+ * revoking are released.
+ */
 function leaveTemporarily(
   reconciler: GroupReconciler,
   request: ConsumerHeartbeat,
@@ -96,13 +98,13 @@ function update(reconciler: GroupReconciler, request: ConsumerHeartbeat, memberI
   if (request.memberEpoch === 0) reconciler.subscriptions.permissions.forget(memberId)
   reconciler.subscriptions.authorize({ memberId, metadata }, request, call.nowMs)
   reconciler.update({ memberId, metadata, isNew: member === null }, call)
-  // The member may have been a classic one until now.
+  // The member may have just switched from the classic protocol, so clear any leftover classic timers.
   if (member?.isClassic === false) member.clearClassicTimers()
 }
 
 /**
- * Sends the assignment when it has changed or the request contains all fields. Unlike Kafka it is also sent to a member
- * that missed the response with its new epoch.
+ * Builds the heartbeat response. It includes the assignment if that has changed or if the request was a full heartbeat.
+ * Unlike in Kafka, it also includes it if the member missed the response with its new epoch.
  */
 function toResponse(
   reconciler: GroupReconciler,

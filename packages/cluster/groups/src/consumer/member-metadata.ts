@@ -5,7 +5,8 @@ import type { MemberMetadata } from './member.ts'
 
 /** The member's data after a heartbeat. Null fields of the request keep their former value. */
 export function mergeMetadata(stored: MemberMetadata | null, request: ConsumerHeartbeat): MemberMetadata {
-  // A joining member sends all its fields. A static member may be another process by now, with another kind of subscription.
+  // Ignore the stored metadata on a join, which carries all fields. A static member may have restarted with a different
+  // kind of subscription.
   const before = request.memberEpoch === 0 ? null : stored
   return {
     instanceId: request.instanceId ?? before?.instanceId ?? null,
@@ -23,8 +24,8 @@ export function mergeMetadata(stored: MemberMetadata | null, request: ConsumerHe
 }
 
 /**
- * The member's data after a JoinGroup. A consumer sends the same subscription for each of its protocols. Old versions of the request have no instance id, but a
- * static member stays one.
+ * Builds a member's metadata from a JoinGroup, assuming the same subscription for each of its protocols. A static
+ * member stays static even if it rejoins with an old request version that has no instance id.
  */
 export function classicMetadata(
   before: MemberMetadata | null,

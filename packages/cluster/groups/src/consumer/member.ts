@@ -23,25 +23,25 @@ const UNKNOWN: MemberMetadata = {
 export class Member {
   readonly memberId: string
   /**
-   * Unknown during the replay of the log until the member's own record is read: after compaction it may come after the
-   * others.
+   * The member's metadata. It is `UNKNOWN` during replay until the metadata record is read, because compaction can
+   * leave that record after the member's other records.
    */
   metadata: MemberMetadata = UNKNOWN
   current: CurrentAssignment = NO_ASSIGNMENT
   /** When the session expires without another request. */
   sessionDueMs = Number.POSITIVE_INFINITY
-  /** When the member must have revoked its partitions. */
+  /** The deadline for the member to revoke its partitions. */
   revokeDueMs = Number.POSITIVE_INFINITY
-  /** When a classic member must have rejoined. */
+  /** The deadline for a classic member to rejoin. */
   rejoinDueMs = Number.POSITIVE_INFINITY
-  /** When a classic member must have requested its assignment. */
+  /** The deadline for a classic member to send SyncGroup. */
   syncDueMs = Number.POSITIVE_INFINITY
 
   constructor(memberId: string) {
     this.memberId = memberId
   }
 
-  /** The id that a static member keeps when it restarts. */
+  /** The instance id of a static member, which survives restarts, or else the member id. */
   get identity(): string {
     return this.metadata.instanceId ?? this.memberId
   }
@@ -54,12 +54,12 @@ export class Member {
     return this.current.state === MemberState.revoking
   }
 
-  /** When the first timeout of the member expires. */
+  /** The earliest of the member's deadlines. */
   get dueMs(): number {
     return Math.min(this.sessionDueMs, this.revokeDueMs, this.rejoinDueMs, this.syncDueMs)
   }
 
-  /** Classic members have their own session timeout. */
+  /** Returns the session timeout: a classic member's own value, or else the group's. */
   sessionTimeoutMs(groupTimeoutMs: number): number {
     return this.metadata.classic?.sessionTimeoutMs ?? groupTimeoutMs
   }

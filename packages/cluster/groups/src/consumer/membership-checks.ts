@@ -7,10 +7,13 @@ import type { Rejection } from './heartbeat-checks.ts'
 import { ownsOnly } from './owned-partitions.ts'
 import type { Member } from './member.ts'
 
-/** The members of a group usually share one regular expression, or have two while it changes. Each costs memory for its topics, and time whenever topics change. */
+/**
+ * The maximum number of distinct regular expressions in a group. Each costs memory for its matches, and CPU time
+ * whenever topics change. A group normally has one, or two while the subscription is being changed.
+ */
 const MAX_PATTERNS = 100
 
-/** Checks that the regular expression is valid. One that another member already uses is. */
+/** Validates the regular expression, unless another member already uses it. */
 export function validatePattern(group: ConsumerGroupState, { topicRegex }: ConsumerHeartbeat): Rejection | null {
   if (topicRegex === null || topicRegex === '' || group.patterns.of(topicRegex) > 0) return null
   if (group.patterns.size >= MAX_PATTERNS)
@@ -24,9 +27,10 @@ export function validatePattern(group: ConsumerGroupState, { topicRegex }: Consu
 }
 
 /**
- * Checks whether a member may join, for the first time or again. Its former epoch does not matter, because a joining
- * member owns nothing. When a static member that is still in the group joins by its own member id, Kafka returns error
- * 111, which its client treats as fatal. Here it may join, because the first response may have been lost.
+ * Checks whether a member may join or rejoin. Its former epoch is irrelevant, because a joining member owns nothing.
+ *
+ * A static member that is still in the group may join again with the same member id, because the first response may
+ * have been lost. Kafka returns error 111 in that case, which its client treats as fatal.
  */
 export function validateJoin(group: ConsumerGroupState, request: ConsumerHeartbeat, maxSize: number): Rejection | null {
   const { members, staticMembers } = group
@@ -34,8 +38,8 @@ export function validateJoin(group: ConsumerGroupState, request: ConsumerHeartbe
   const holder = instanceId === null ? undefined : staticMembers.get(instanceId)
   if (holder !== undefined && holder !== memberId) {
     const held = members.get(holder)
-    // The old member used the classic protocol, where a process that is upgraded cannot announce that it leaves
-    // temporarily.
+    // A classic member can always be replaced, because its protocol has no way to announce a temporary leave before the
+    // process is upgraded.
     if (held?.current.memberEpoch === LEAVE_TEMPORARILY || held?.isClassic === true) return null
     return rejection(ErrorCode.UNRELEASED_INSTANCE_ID, `instance id ${instanceId} is in use by member ${holder}`)
   }
@@ -49,8 +53,8 @@ export function validateMember(group: ConsumerGroupState, request: ConsumerHeart
   if (unknown !== null) return unknown
   const { memberEpoch, previousEpoch, assigned } = (group.members.get(request.memberId) as Member).current
   if (request.memberEpoch === memberEpoch) return null
-  // The response with the new epoch may have been lost. But a member that owns partitions which it never got here must
-  // be fenced.
+  // Accept the previous epoch, because the response with the new epoch may have been lost. Still fence a member that
+  // claims partitions which are not assigned to it.
   const missedResponse = request.memberEpoch < memberEpoch && request.memberEpoch === previousEpoch
   if (missedResponse && request.owned !== null && ownsOnly(request.owned, assigned)) return null
   return rejection(

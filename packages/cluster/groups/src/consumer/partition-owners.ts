@@ -41,10 +41,11 @@ export class PartitionOwners {
   }
 
   /**
-   * Keeps partitions that belong to another member by now: compaction can remove the record that freed them.
+   * Frees a member's partitions, except those that another member now owns. That can happen during replay, because
+   * compaction can remove the record that first freed them:
    *
    * 1. The log says: A has partition 0; A has nothing; B has partition 0; A has partition 1.
-   * 2. A replay reads the first record. Then compaction removes the second, so B takes the partition while A has it.
+   * 2. Replay reads the first record. Compaction then removes the second, so B takes a partition that A has.
    * 3. A's last record releases partition 0. If that freed it, a third member could get it while B reads it.
    */
   private release(memberId: string, owned: OwnedPartitions, except: readonly OwnedPartitions[]): void {

@@ -77,7 +77,7 @@ function nextStep(
   return { memberEpoch, previousEpoch, state, assigned: given, revoking: NOTHING }
 }
 
-/** The previous epoch must always be one that the member has received. */
+/** Moves an assignment to `epoch`. `previousEpoch` must always be an epoch that the member has received. */
 function withEpoch(
   current: CurrentAssignment,
   epoch: number,
@@ -89,7 +89,7 @@ function withEpoch(
 interface Comparison {
   /** The partitions that the member owns and that are in its target. */
   readonly kept: OwnedPartitions
-  /** `kept`, and the partitions of the target that are free. */
+  /** The partitions in `kept`, plus the target partitions that no other member owns. */
   readonly given: OwnedPartitions
   /** The partitions that the member owns and that are not in its target. */
   readonly revoked: OwnedPartitions
@@ -133,7 +133,7 @@ function subtract(owned: OwnedPartitions, less: OwnedPartitions): OwnedPartition
   return rest
 }
 
-/** A waiting member sends many heartbeats. Without a change no record must be written. */
+/** Returns `before` if nothing has changed, so that a waiting member's frequent heartbeats write no records. */
 function keepIfEqual(before: CurrentAssignment, after: CurrentAssignment): CurrentAssignment {
   const same =
     after.state === before.state &&
@@ -143,7 +143,10 @@ function keepIfEqual(before: CurrentAssignment, after: CurrentAssignment): Curre
   return same ? before : after
 }
 
-/** Comparing the number of partitions is enough: in one epoch a waiting member only gets more of them. */
+/**
+ * Compares partition counts. That is enough to detect a change, because a waiting member can only gain partitions
+ * within an epoch.
+ */
 function sameSize(a: OwnedPartitions, b: OwnedPartitions): boolean {
   const count = (owned: OwnedPartitions): number => [...owned.values()].reduce((sum, { size }) => sum + size, 0)
   return count(a) === count(b)

@@ -16,16 +16,15 @@ export interface SubscriptionContext {
   readonly names: TopicNames
 }
 
-/** What a refresh has found. */
 export interface RefreshResult {
   /** Describes how the topics have changed. */
   readonly detail: string
-  /** A member may describe other topics than before. */
+  /** Whether the set of topics that some member is authorized to describe has changed. */
   readonly hasOtherPermissions: boolean
 }
 
 const NO_TOPICS: readonly string[] = []
-/** Lists of topics as sets, for lookups. */
+/** Caches a set for each list of topic names, for fast lookups. */
 const SETS = new WeakMap<readonly string[], ReadonlySet<string>>()
 
 /** The existing topics that the members of a group subscribe to, by name or by regular expression. */
@@ -34,15 +33,15 @@ export class Subscriptions {
   private readonly state: ConsumerGroupState
   private readonly resolutions = new Map<string, RegexResolution>()
   readonly permissions = new TopicPermissions()
-  /** For which topics and permissions each regular expression was last published. */
+  /** For each regular expression, the versions of the topics and permissions when its matches were last published. */
   private readonly published = new Map<string, { readonly version: number; readonly permissions: number }>()
-  /** Null if a refresh is due whatever has changed. */
+  /** The topic metadata version that was last checked, or null to force a refresh. */
   private seenVersion: number | null = null
-  /** Null before the first refresh. */
+  /** The resolved topics, or null before the first refresh. */
   private set: TopicSet | null = null
   /**
-   * Some regular expressions have not been compared with all topic names yet. This is done in several steps, so that
-   * other requests do not wait.
+   * True while some regular expression has not been matched against all topic names. Matching is split into steps so
+   * that it does not block other requests.
    */
   isIncomplete = false
 
@@ -51,7 +50,7 @@ export class Subscriptions {
     this.state = state
   }
 
-  /** Whether topics that concern the group may have changed since the last refresh, or it was incomplete. */
+  /** Whether the last refresh was incomplete, or topics relevant to the group may have changed since. */
   needsRefresh(out: GroupDecisionBuilder): boolean {
     const { topics } = this.context
     if (this.isIncomplete || this.seenVersion === null) return true
@@ -77,14 +76,17 @@ export class Subscriptions {
     return this.set ?? new TopicSet()
   }
 
-  /** Takes a member's permissions from its request. Returns true if a refresh is due. Topics that a heartbeat names were authorized with it. */
+  /**
+   * Updates a member's permissions from its request, and returns true if a refresh is needed. Topics listed by name in
+   * a heartbeat need no check here, because they were authorized with the request.
+   */
   authorize(
     { memberId, metadata }: Pick<Member, 'memberId' | 'metadata'>,
     access: TopicAccess,
     nowMs: number,
   ): boolean {
     const isNeeded = metadata.topicRegex !== '' || (metadata.classic !== null && access.mayDescribe !== undefined)
-    // Another subscription needs other decisions.
+    // A changed subscription invalidates the member's cached authorization decisions.
     const before = this.state.members.get(memberId)?.metadata
     if (before !== undefined && before !== metadata && !sameSubscription(before, metadata))
       this.permissions.forget(memberId)
@@ -106,7 +108,10 @@ export class Subscriptions {
     return { detail: before === null ? '' : this.set.differenceFrom(before), hasOtherPermissions }
   }
 
-  /** `offered` has the topics of each regular expression before this refresh. Returns true if the hidden topics of a member have changed. */
+  /**
+   * Recomputes the topics hidden from each member, and returns true if any changed. `offered` holds the matches of each
+   * regular expression before this refresh.
+   */
   private hideTopics(offered: ReadonlyMap<string, ReadonlySet<string>>, out: GroupDecisionBuilder): boolean {
     let hasChanged = false
     for (const member of this.state.members.values()) {
@@ -140,7 +145,7 @@ export class Subscriptions {
     }
   }
 
-  /** Returns false if the regular expression has not been compared with all names yet. */
+  /** Matches the regular expression against more topic names. Returns false if some names remain. */
   private advance(regex: string, { regexBudget }: GroupDecisionBuilder): boolean {
     const { names } = this.context
     names.refresh()
@@ -155,7 +160,7 @@ export class Subscriptions {
     return getOrInsert(this.resolutions, regex, () => new RegexResolution(regex))
   }
 
-  /** Stores the matches that at least one of the members may describe. */
+  /** Stores the topics that match `regex` and that at least one member is authorized to describe. */
   private publish(regex: string, nowMs: number, out: GroupDecisionBuilder): void {
     const { groupId, topics: view } = this.context
     const now = { version: view.version, permissions: this.permissions.version }

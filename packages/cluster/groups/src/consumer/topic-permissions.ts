@@ -2,10 +2,10 @@ import { getOrInsert } from '@millrace/base'
 import type { TopicAccess } from '../requests.ts'
 import type { Member } from './member.ts'
 
-/** How long the decisions for a member are cached at most, as in Kafka. */
+/** The maximum time to cache a member's authorization decisions, as in Kafka. */
 const TTL_MS = 10 * 60_000
 
-/** What one member may describe, as of its recent requests. */
+/** The topics that a member is authorized to describe, based on its recent requests. */
 interface MemberPermissions extends TopicAccess {
   readonly untilMs: number
   readonly decisions: Map<string, boolean>
@@ -14,14 +14,14 @@ interface MemberPermissions extends TopicAccess {
 }
 
 /**
- * Which topics the members of a group may describe. Each member has the permissions of its own principal. A new coordinator knows them only from the
- * member's next request; until then the member gets no topic that it could not get before.
+ * Tracks which topics each member's principal is authorized to describe. A new coordinator learns this only from the
+ * member's next request. Until then, the member is limited to the topics that it was allowed before.
  */
 export class TopicPermissions {
   private readonly known = new Map<string, MemberPermissions>()
-  /** A request came without permissions, so the cluster has no authorizer. */
+  /** True once a request has arrived without permissions, which means that the cluster has no authorizer. */
   private isOpen = false
-  /** Changes whenever a decision may have changed. */
+  /** Increases whenever an authorization decision may have changed. */
   version = 0
 
   /** Takes the permissions from a request of the member. Returns true if they must be evaluated again. */
@@ -35,12 +35,15 @@ export class TopicPermissions {
     return true
   }
 
-  /** The member has left, or joins again, possibly as another principal. */
+  /** Drops a member's cached permissions when it leaves or rejoins, because its principal may change. */
   forget(memberId: string): void {
     if (this.known.delete(memberId) && !this.isOpen) this.version++
   }
 
-  /** Whether the member may describe a topic. `offered` are the topics that its subscription had when its hidden topics were stored. */
+  /**
+   * Returns a predicate for the topics that the member may describe. `offered` holds the topics that its subscription
+   * matched when its hidden topics were last stored.
+   */
   of({ memberId, metadata }: Member, offered: ReadonlySet<string>): (topic: string) => boolean {
     const known = this.known.get(memberId)
     if (known === undefined && !this.isOpen) {
@@ -54,7 +57,7 @@ export class TopicPermissions {
     }
   }
 
-  /** Those of `topics` that the member may not describe. Returns its stored list if that is still right. */
+  /** Returns the subset of `topics` that the member may not describe, reusing its stored list if unchanged. */
   hiddenAmong(topics: readonly string[], member: Member, offered: ReadonlySet<string>): readonly string[] {
     const stored = member.metadata.hiddenTopics
     const known = this.known.get(member.memberId)

@@ -18,7 +18,10 @@ interface SeenCommit {
 
 /** The number of commits in the window. */
 const WINDOW = 10
-/** The minimum time for which a group may be silent after one or two commits, which do not reveal its commit interval yet. */
+/**
+ * The minimum silence before a group with only one or two commits counts as stopped. So few commits do not reveal its
+ * commit interval.
+ */
 const LONE_COMMIT_MS = 300_000
 
 /**
@@ -35,7 +38,7 @@ const LONE_COMMIT_MS = 300_000
  */
 export class LagWindow {
   private readonly commits: SeenCommit[] = []
-  /** The log ends measured since the last commit. If the group had read everything at one of them, it is not behind. */
+  /** The log end offsets measured since the last commit. A group that had reached any of them is not behind. */
   private ends: number[] = []
 
   /** Adds a measurement. A commit that is measured several times counts once. */
@@ -97,7 +100,7 @@ function computeLag(offset: number, logEnd: number): number {
   return Math.max(0, logEnd - offset)
 }
 
-/** From the least to the most severe. */
+/** The lag statuses, from least to most severe. */
 const SEVERITY: readonly LagStatus[] = ['OK', 'WARN', 'REWIND', 'STALL', 'STOP']
 
 /** The status of a group is the worst status of its partitions. */

@@ -8,8 +8,8 @@ export interface LogMeasurement {
 }
 
 /**
- * How the start and the end of a partition's log moved, for all groups that read it. It gives lag in seconds, and the
- * time until retention deletes an offset.
+ * The history of a partition's log start and end offsets, shared by all groups that read it. Used to estimate lag in
+ * seconds, and the time until retention deletes an offset.
  */
 export class LogHistory {
   private readonly starts = new OffsetHistory()
@@ -42,8 +42,8 @@ export class LogHistory {
   }
 
   /**
-   * Whether `lagSeconds` would become much more precise with the timestamp of the record at `offset`: its error is
-   * above `closeMs` and above a tenth of the result.
+   * Whether it is worth reading the timestamp of the record at `offset`. That is so if the error of `lagSeconds`
+   * exceeds both `closeMs` and a tenth of the lag.
    */
   needsTimestamp(offset: number, closeMs: number): boolean {
     if (this.ends.isEmpty || offset < this.logStart) return false

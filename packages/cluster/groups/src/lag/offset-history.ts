@@ -6,8 +6,8 @@ interface Point {
 }
 
 /**
- * The end (or start) of a log over time: a line that never falls. Recent points are closer together than old ones: when
- * there are too many, the point that adds the least precision for its age is removed.
+ * A log's end (or start) offset over time, as a non-decreasing series of points. When there are too many points, the
+ * one that adds the least precision for its age is removed, so recent history is denser.
  */
 export class OffsetHistory {
   private readonly points: Point[] = []
@@ -29,7 +29,7 @@ export class OffsetHistory {
     while ((this.points.at(-1)?.offset ?? 0) > offset) this.points.pop()
     const { points } = this
     const last = points.at(-1)
-    // A flat part of the line needs only its two ends.
+    // While the offset is unchanged, keep only the first and the latest point.
     if (last?.offset === offset && points.at(-2)?.offset === offset) points.pop()
     points.push({ offset, atMs })
     if (points.length > MAX_POINTS) points.splice(this.leastSignificant(atMs), 1)
@@ -43,8 +43,8 @@ export class OffsetHistory {
   }
 
   /**
-   * Adds a point from the timestamp of a record. The line must not fall, so a timestamp that contradicts the
-   * measurements around it is moved between them. Offsets above the last measurement are ignored.
+   * Adds a point from a record's timestamp. The timestamp is clamped between the neighboring measurements to keep the
+   * series non-decreasing. Offsets above the last measurement are ignored.
    */
   addTimestamp(offset: number, atMs: number): void {
     const { points } = this
@@ -88,8 +88,9 @@ export class OffsetHistory {
   }
 
   /**
-   * When the line passed `offset`, interpolated between two points. Before the first point the average rate is used; at
-   * or above the end it is the time of the last measurement. Null when it is unknown.
+   * Estimates when the log reached `offset` by interpolating between points, or returns null if unknown. Below the
+   * first point, it extrapolates at the average rate. At or above the last point, it returns the time of the last
+   * measurement.
    */
   interpolateTime(offset: number): number | null {
     const { points } = this

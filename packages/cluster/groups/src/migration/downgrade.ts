@@ -8,11 +8,12 @@ import type { TopicsView } from '../config.ts'
 import type { CallContext } from '../decision.ts'
 
 /**
- * Converts a consumer group into a classic one after its last member of the consumer protocol has left. The epoch
- * becomes the generation, and each member keeps the partitions that it owns or is revoking. (Kafka writes the target
- * assignment instead. A member that then joins by the consumer protocol could get partitions that others still read.)
- * Unless the group was stable it rebalances; until then members can commit in the new generation. `put` registers `to`
- * as the group.
+ * Converts a consumer group into a classic group after its last consumer-protocol member has left. The epoch becomes
+ * the generation. If the group was not stable, it rebalances, and members can commit in that generation meanwhile.
+ * `put` registers `to` as the group.
+ *
+ * Each member keeps the partitions that it owns or is revoking. Kafka writes the target assignment instead, which could
+ * give a new consumer-protocol member partitions that other members still read.
  */
 export function downgrade(from: ConsumerGroup, to: ClassicGroup, call: CallContext, put: () => void): void {
   const { replayed, reconciler } = from

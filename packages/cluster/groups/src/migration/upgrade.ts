@@ -63,7 +63,10 @@ function validateMember({ members, protocol }: ClassicGroup): string | null {
   return null
 }
 
-/** A member that joins during a rebalance may not support the protocol of the last generation. A consumer sends the same subscription for each of its protocols. */
+/**
+ * Decodes a member's subscription. A member that joined during a rebalance may not support `protocol`. Another of its
+ * protocols is then used, because consumers send the same subscription for each.
+ */
 function memberSubscription({ joinParams }: ClassicMember, protocol: string | null): Subscription | null {
   const { metadata } = joinParams.protocols.find(({ name }) => name === protocol) ?? joinParams.protocols[0] ?? {}
   return metadata === undefined ? null : readSubscription(metadata)
@@ -121,9 +124,9 @@ function toMemberMetadata(member: ClassicMember, protocol: string | null): Membe
 }
 
 /**
- * The partitions of each member; no partition belongs to two of them. During a rebalance the assignments are empty, but
- * cooperative members keep their partitions and name them when they join. These apply where no assignment contradicts
- * them.
+ * Returns each member's partitions, with at most one owner per partition. During a rebalance the assignments are empty,
+ * but cooperative members report the partitions they still own when they join. These claims are used unless they
+ * conflict with an assignment.
  */
 function partitionsByMember({ members, protocol }: ClassicGroup, topics: TopicsView): Map<string, AssignmentBuilder> {
   const taken = new Map<Uuid, Set<number>>()

@@ -5,17 +5,17 @@ import type { ValueOf } from '../records/kinds.ts'
 import { isConsumed } from './mirrored-offsets.ts'
 import type { Commit } from './group-offsets.ts'
 
-/** The tolerated skew between the two clocks of a coordinator. */
+/** The tolerated skew between the coordinator's monotonic clock and its wall clock. */
 const TOLERANCE_MS = 3_600_000
 
-/** The monotonic time, used for timeouts, and the latest and earliest that the true time can be. */
+/** The monotonic time, which drives timeouts, and upper and lower bounds on the true time. */
 interface Clocks {
   readonly nowMs: number
   readonly wallMs: number
   readonly earliestMs: number
 }
 
-/** What a round does with an offset. `unread` starts its retention period, `dated` restarts it. */
+/** What an expiry round does with an offset. `unread` starts its retention period, and `dated` restarts it. */
 type ExpiryAction = 'kept' | 'unread' | 'dated' | 'removed'
 
 interface Budget {
@@ -24,15 +24,16 @@ interface Budget {
 }
 
 /**
- * Periodically removes expired offsets, and groups that are empty afterwards, except share groups. A round over all groups takes several
- * calls.
+ * Periodically removes expired offsets and the groups that this leaves empty, except share groups. A round over all
+ * groups is spread across several calls.
  *
- * While a group has members, the retention period of an offset starts when a round finds that nobody reads its topic. That is written with the offset, and reverted
- * as soon as a member subscribes, so a member that restarts finds its offsets under any coordinator, however old they are.
+ * In a group with members, an offset's retention period starts when a round finds that no member subscribes to its
+ * topic. That time is stored with the offset, and cleared as soon as a member subscribes. A restarting member therefore
+ * finds its offsets, however old they are, even after a coordinator change.
  *
- * The timestamp of an offset is wrong if the clock of the coordinator that accepted it was wrong, which cannot be detected later. So an offset is removed only by a
- * coordinator that has seen it expire. One that seems to have expired earlier gets a new timestamp, and so a full retention period: a running coordinator removes
- * what expires, so with correct clocks this happens only after all of them were down.
+ * An offset's timestamp may come from a wrong clock, which cannot be detected later. So a coordinator removes only
+ * offsets that expire while it is running. An offset that appears to have expired earlier is given a new timestamp and
+ * a full retention period. With correct clocks, that happens only if no coordinator was running when it expired.
  */
 export class OffsetExpiry {
   dueMs = Number.POSITIVE_INFINITY
@@ -45,13 +46,13 @@ export class OffsetExpiry {
     this.registry = registry
   }
 
-  /** The coordinator has loaded its state. */
+  /** Called once the coordinator has loaded its state. */
   loaded(clocks: Omit<Clocks, 'earliestMs'>): void {
     this.loadedAt = clocks
     this.begin(clocks.nowMs)
   }
 
-  /** Calls `changed` for each group that lost offsets. */
+  /** Continues the expiry round if it is due, and calls `changed` for each group that lost offsets. */
   tick(clocks: Clocks, out: GroupDecisionBuilder, changed: (groupId: string) => void): void {
     if (clocks.nowMs < this.dueMs) return
     if (this.left.length === 0) this.left = [...this.registry.ids()]
@@ -70,7 +71,10 @@ export class OffsetExpiry {
     this.begin(clocks.nowMs)
   }
 
-  /** Call this when members or subscriptions of a group may have changed. It cancels the retention period of offsets that are read again. */
+  /**
+   * Stops the retention period of offsets whose topic has a subscriber again. Call this whenever a group's members or
+   * subscriptions may have changed.
+   */
   retainSubscribed(groupId: string, out: GroupDecisionBuilder): void {
     const { registry } = this
     const offsets = registry.offsetsOf(groupId)
@@ -102,7 +106,7 @@ export class OffsetExpiry {
         budget.checks--
         const action = offsets?.isCurrent(commit) === true ? this.chooseAction(commit, since, clocks) : 'removed'
         if (action === 'kept') continue
-        // A record would also undo the one that the transaction is about to commit.
+        // Skip partitions with a pending transactional offset, because a new record would supersede it.
         if (this.registry.pending.has(groupId, topic, commit.partition)) continue
         if (budget.changes === 0) return
         budget.changes--
@@ -125,7 +129,10 @@ export class OffsetExpiry {
     return this.isExpired(commit, sinceMs, this.loadedAt.wallMs) ? 'dated' : 'removed'
   }
 
-  /** Whether an offset seems older than this coordinator, which accepted it: the wall clock was behind, and has been corrected since. */
+  /**
+   * Whether this coordinator accepted the offset, yet its timestamp predates the coordinator's start. That means that
+   * the wall clock was behind and has since been corrected.
+   */
   private isDatedTooEarly({ commitMs, unreadMs }: Commit, { nowMs, wallMs }: Clocks): boolean {
     const dateMs = Math.max(commitMs, unreadMs)
     return dateMs >= this.loadedAt.wallMs && wallMs - dateMs > nowMs - this.loadedAt.nowMs + TOLERANCE_MS
@@ -163,8 +170,10 @@ function committedValue({
 type Since = (commit: Commit) => number
 
 /**
- * When the retention period of an offset starts. In an empty group that is the last commit, or the time when it lost its last member, if that is later.
- * In others it is `unreadMs`, and Infinity while that is missing. Null while the group's offsets must not expire, because its subscriptions are not known.
+ * Returns a function that gives the start of an offset's retention period. In an empty group, that is the later of the
+ * commit time and the time the group became empty. Otherwise it is `unreadMs`, or Infinity if that is unset.
+ *
+ * Returns null if the group's subscriptions are unknown, in which case its offsets must not expire.
  */
 function retainedSince(group: OffsetGroup): Since | null {
   if (group.state === 'Empty') return ({ commitMs }) => Math.max(commitMs, group.emptyMs)

@@ -5,17 +5,16 @@ import type { CommittedOffset } from '../shard-interface.ts'
 
 /** The committed offset of a partition. */
 export interface Commit extends CommittedOffset {
-  /** -1 unless the commit had its own retention time. */
+  /** The expiry time if the commit specified its own retention time, or else -1. */
   readonly expireMs: number
   readonly topicId: Uuid
-  /** Since when no member reads the topic; -1 if that was not noticed yet. */
+  /** The time at which the topic was found to have no subscriber, or -1 if that has not happened. */
   readonly unreadMs: number
 }
 
 /**
- * Whether an offset that was committed for a topic id belongs to the topic that has this name now. Records of older
- * versions have no id; they belong to the topic of their name. A topic that is missing in the metadata contradicts
- * nothing.
+ * Whether an offset committed for topic `id` belongs to the topic that is currently called `name`. Also true for old
+ * records without an id, and for topics that are missing from the metadata.
  */
 export function matchesTopicId(topics: TopicsView, name: string, id: Uuid): boolean {
   return id === ZERO_UUID || id === (topics.byName(name)?.id ?? id)
@@ -53,7 +52,7 @@ export class GroupOffsets {
     return matchesTopicId(this.view, topic, topicId)
   }
 
-  /** The commits of each topic by partition, also those of deleted topics. */
+  /** Returns the commits by topic and partition, including those of deleted topics. */
   byTopic(): Iterable<readonly [topic: string, commits: ReadonlyMap<number, Commit>]> {
     return this.topics
   }

@@ -1,4 +1,4 @@
-// Offsets that are mirrored from another cluster. Their leader epochs mark them: see `MIRRORED_OFFSET_EPOCH`.
+// Offsets mirrored from another cluster are marked by special leader epochs: see `MIRRORED_OFFSET_EPOCH`.
 import { isMirroredEpoch } from '@millrace/base'
 import type { OffsetGroup, GroupRegistry } from '../registry.ts'
 
@@ -9,15 +9,15 @@ export interface MirroredOffset {
   readonly leaderEpoch: number
 }
 
-/** Whether members may read the topic now. The coordinator knows that only of consumers. */
+/** Whether any member might be reading the topic. The coordinator knows the subscriptions of consumers only. */
 export function isConsumed(group: OffsetGroup | null, topic: string): boolean {
   if (group === null || group.size === 0) return false
   return group.isSubscribed(topic) || (group.type === 'classic' && !group.isConsumerProtocol)
 }
 
 /**
- * Whether a mirrored offset may replace the group's offset. The mirror checked that some time ago, so only the coordinator can verify that neither a client nor a
- * later mirrored commit has intervened.
+ * Whether a mirrored offset may replace the group's offset. The mirror's own check may be stale, so the coordinator
+ * verifies that no client commit or newer mirrored commit has arrived since.
  */
 export function mayReplace(
   registry: GroupRegistry,

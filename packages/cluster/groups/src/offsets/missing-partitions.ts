@@ -3,14 +3,14 @@ import type { GroupDecisionBuilder } from '../decision.ts'
 import type { GroupRegistry } from '../registry.ts'
 import type { MissingPartitions } from '../shard-interface.ts'
 
-/** Where an offset was committed. */
+/** The partition for which an offset was committed. */
 interface OffsetPartition {
   readonly topic: string
   readonly topicId: Uuid
   readonly partition: number
 }
 
-/** Removes the offsets of partitions that do not exist. Returns the groups that had some. */
+/** Removes the offsets of partitions that do not exist, and returns the affected groups. */
 export function removeMissing(
   registry: GroupRegistry,
   gone: readonly MissingPartitions[],
@@ -26,7 +26,7 @@ export function removeMissing(
     for (const [topic, commits] of offsets.byTopic()) {
       if (!missing.names.has(topic)) continue
       for (const commit of commits.values())
-        // The tombstone would also undo what an open transaction commits for a newer topic of this name.
+        // Write no tombstone if it would also cancel a pending transactional offset for a newer topic with this name.
         if (
           missing.has(commit) &&
           registry.pending.at(groupId, topic, commit.partition).every((one) => missing.has(one))

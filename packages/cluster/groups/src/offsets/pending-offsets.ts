@@ -9,16 +9,16 @@ interface PendingOffset {
   readonly partition: number
   readonly record: OffsetRecord
   readonly producerId: number
-  /** Increases with every record of the log. */
+  /** A sequence number that reflects the order of the records in the log. */
   readonly order: number
 }
 
 /**
- * Offsets that producers have committed in transactions which are still open. What finally applies is the last record of a partition whose transaction
- * commits, in the order of the log, because compaction keeps that one.
+ * Offsets committed inside transactions that are still open. Among the transactions that commit, the record that is
+ * last in the log wins for each partition, because compaction keeps that record.
  */
 export class PendingOffsets {
-  /** By group, then by partition. */
+  /** The pending offsets, keyed by group id and then by partition. */
   private readonly groups = new Map<string, Map<string, PendingOffset[]>>()
   private readonly byProducer = new Map<number, Set<string>>()
   private order = 0
@@ -57,14 +57,14 @@ export class PendingOffsets {
     getOrInsert(this.byProducer, producerId, () => new Set()).add(groupId)
   }
 
-  /** An offset was committed without a transaction, or deleted: older ones of the same partition are superseded. */
+  /** Drops a partition's pending offsets when a non-transactional commit or a deletion supersedes them. */
   overridden({ key: { groupId, topic, partition } }: OffsetRecord): void {
     this.keep(groupId, partitionKey({ topic, partition }), () => false)
   }
 
   /**
-   * Removes the offsets of a transaction. Returns those that take effect now: none if it was aborted. Offsets that open transactions have committed after them
-   * stay, those before them are superseded.
+   * Removes a finished transaction's offsets and returns those that take effect, or none if it aborted. A commit also
+   * drops other transactions' pending offsets that are earlier in the log. Later ones stay pending.
    */
   end(producerId: number, commit: boolean): readonly OffsetRecord[] {
     const committed: OffsetRecord[] = []

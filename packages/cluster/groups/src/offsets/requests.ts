@@ -33,7 +33,8 @@ export function commitOffsets(
   const expireMs = expiresAt(request.retentionMs, commitMs)
   const commit = (topic: CommitTopic, one: CommitPartition): ErrorCode => {
     const { partition, offset, leaderEpoch, metadata } = one
-    // A group can run here on some topics while its offsets for others are mirrored.
+    // Mirrored commits bypass the membership check, because a group can consume some topics on this cluster while its
+    // offsets for other topics are still mirrored.
     const isMirrored = isMirroredEpoch(leaderEpoch) && idError === ErrorCode.NONE
     if (error !== ErrorCode.NONE && !isMirrored) return error
     if (metadata.length > maxMetadataBytes) return ErrorCode.OFFSET_METADATA_TOO_LARGE
@@ -76,7 +77,7 @@ export function commitInTransaction(
     const problem = isMember
       ? validateConsumerCommit(group.replayed, epochAwareRequest, topic.id, one.partition)
       : ErrorCode.NONE
-    // Producers do not know member epochs: any error other than this one is fatal to them.
+    // Producers know nothing of member epochs, and treat any error here except ILLEGAL_GENERATION as fatal.
     if (problem === ErrorCode.STALE_MEMBER_EPOCH) return ErrorCode.ILLEGAL_GENERATION
     if (problem !== ErrorCode.NONE) return problem
     const { partition, offset, leaderEpoch, metadata } = one
@@ -101,7 +102,7 @@ export function commitInTransaction(
   out.respond(groupId, request.reply, { topics })
 }
 
-/** Versions before 3 do not name the member, and are not checked (KIP-447). */
+/** Whether the request identifies a member. Versions before 3 do not, and skip the member check (KIP-447). */
 function hasMember({ generation, memberId, groupInstanceId }: TxnOffsetCommit): boolean {
   return generation >= 0 || memberId !== '' || groupInstanceId !== null
 }
@@ -117,19 +118,19 @@ function validateTxnCommit(group: OffsetGroup | null, request: TxnOffsetCommit, 
 
 /** Whether offsets can be stored under this id at all. */
 function validateGroupId(registry: GroupRegistry, groupId: string): ErrorCode {
-  // Kafka accepts an empty group id, but its tools then cannot list the groups.
+  // Reject an empty group id. Kafka accepts it, but its tools then fail to list groups.
   if (groupId === '' || !idsFitRecord(groupId)) return ErrorCode.INVALID_GROUP_ID
   return registry.isShareGroup(groupId) ? ErrorCode.GROUP_ID_NOT_FOUND : ErrorCode.NONE
 }
 
-/** Errors that apply to the whole request. */
+/** Checks a commit for errors that apply to the whole request. */
 function validateCommit(group: OffsetGroup | null, request: OffsetCommit, nowMs: number): ErrorCode {
   if (group?.type === 'classic') return checkClassicCommit(group, request, nowMs)
   if (group !== null || request.generation < 0) return ErrorCode.NONE
   return request.knowsMemberEpochs ? ErrorCode.GROUP_ID_NOT_FOUND : ErrorCode.ILLEGAL_GENERATION
 }
 
-/** Errors of a single partition in a consumer group. */
+/** Checks the commit of a single partition in a consumer group. */
 function validatePartition(
   group: OffsetGroup & { type: 'consumer' },
   request: OffsetCommit,
@@ -163,7 +164,7 @@ function readOffsets(
 ): Fetched {
   const offsets = registry.offsetsOf(groupId)
   const topics = asked ?? allPartitions(offsets)
-  // While members read a topic, its offsets are theirs.
+  // Offsets of a topic that members are consuming belong to those members, so do not report them as mirrored.
   const showsMirrored = (topic: string): boolean =>
     memberEpoch === MIRRORED_OFFSET_EPOCH && !isConsumed(registry.offsetGroup(groupId), topic)
   return topics.map(({ name, partitions }) => ({
@@ -214,7 +215,10 @@ export function deleteOffsets(registry: GroupRegistry, request: OffsetDelete, ou
   out.respond(groupId, request.reply, { error, topics })
 }
 
-/** The coordinator does not know which topics the members read if they are not consumers. */
+/**
+ * Checks that the group's offsets may be deleted. They may not if it has members that are not consumers, because their
+ * topics are unknown.
+ */
 function validateOffsetDelete(group: OffsetGroup | null): ErrorCode {
   if (group === null) return ErrorCode.GROUP_ID_NOT_FOUND
   const isOpaque = group.type === 'classic' && group.size > 0 && !group.isConsumerProtocol

@@ -1,5 +1,6 @@
-// Exporters of lag read `__consumer_offsets` themselves, and many know the values of offsets and classic groups only up to version 3. So what that version lacks
-// is in headers of the record, as text. These readers, Kafka and earlier releases ignore headers.
+// Lag exporters read `__consumer_offsets` directly, and many can decode offset and classic group values only up to
+// version 3. Fields that version 3 lacks are therefore stored as text in record headers, which those exporters, Kafka
+// and earlier releases all ignore.
 import { type CoordinatorHeader, type CoordinatorRecord, isUuid, ZERO_UUID } from '@millrace/base'
 import { decodeGroupRecord, encodeGroupRecord } from './codec.ts'
 import type { GroupRecord, ValueOf } from './kinds.ts'
@@ -8,18 +9,21 @@ type Offset = ValueOf<'offsetCommit'>
 
 const TOPIC_ID = 'topic.id'
 const UNREAD_MS = 'unread.ms'
-/** One header for each protocol of a member that has several: its position in the record, a space, and the name. */
+/**
+ * The header written for each protocol of a member that supports several. Its value is the member's index in the
+ * record, a space, and the protocol name.
+ */
 const PROTOCOL = 'protocol'
 const REQUESTED_HASH = 'requested.hash'
 
-// Every runtime has them, but the types of a pure package do not.
+// Every runtime has TextEncoder and TextDecoder, but this package is compiled without their types.
 declare const TextEncoder: new () => { encode(text: string): Uint8Array }
 declare const TextDecoder: new () => { decode(bytes: Uint8Array): string }
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
-/** A record as the coordinator writes it. */
+/** Encodes a record for the log, storing the fields that its value version lacks in headers. */
 export function encodeWithHeaders(record: GroupRecord): CoordinatorRecord {
   if (record.name === 'groupMetadata' && record.value !== null) {
     const headers = record.value.members.flatMap(({ protocols = [] }, at) =>
@@ -38,7 +42,7 @@ export function encodeWithHeaders(record: GroupRecord): CoordinatorRecord {
   return { key, value, headers }
 }
 
-/** Like `decodeGroupRecord`. Headers that are unknown or invalid are ignored. */
+/** Like `decodeGroupRecord`, but also reads the fields stored in headers. Ignores unknown or invalid headers. */
 export function decodeWithHeaders({ key, value, headers = [] }: CoordinatorRecord): GroupRecord | null {
   const record = decodeGroupRecord(key, value)
   if (record === null || record.value === null || headers.length === 0) return record
@@ -47,7 +51,10 @@ export function decodeWithHeaders({ key, value, headers = [] }: CoordinatorRecor
   return record.name === 'groupMetadata' ? { ...record, value: applyGroupHeaders(record.value, headers) } : record
 }
 
-/** Completes a value that was just decoded. A new coordinator does this for millions of records, so nothing is copied. */
+/**
+ * Fills in a decoded offset's fields from the record headers. It updates the value in place, because a new coordinator
+ * does this for millions of records.
+ */
 function applyOffsetHeaders(
   offset: { -readonly [Field in keyof Offset]: Offset[Field] },
   headers: readonly CoordinatorHeader[],
@@ -81,7 +88,10 @@ function header(key: string, text: string): CoordinatorHeader {
   return { key, value: encoder.encode(text) }
 }
 
-/** Every committed offset has this header. An ID is ASCII, and the encoder would allocate a buffer outside the heap. */
+/**
+ * Builds the topic ID header of a committed offset. The ID is ASCII and is copied by hand, because TextEncoder would
+ * allocate an off-heap buffer for every commit.
+ */
 function topicIdHeader(topicId: string): CoordinatorHeader {
   const value = new Uint8Array(topicId.length)
   for (let at = 0; at < value.length; at++) value[at] = topicId.charCodeAt(at)

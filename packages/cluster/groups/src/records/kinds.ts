@@ -17,8 +17,8 @@ import type { Reader, RecordSchema, Schema, Type, TypeOf, Writer } from '@millra
 const HIGH = 0x1_0000_0000
 
 /**
- * An int64 that is only compared. Hashes of this project have at most 53 bits and are read exactly. A hash that Kafka
- * wrote is rounded and matches none of them, so the group sees its topics as changed once.
+ * An int64 hash that is only compared for equality. Millrace's hashes have at most 53 bits and are read exactly. A hash
+ * written by Kafka is rounded and never matches, so the group sees one spurious topic change.
  */
 const hash64: Type<number> = Object.freeze({
   kind: 'int64' as const,
@@ -61,10 +61,13 @@ const memberKeyFields = { groupId: string, memberId: string }
 const partitionKeyFields = { groupId: string, topic: string, partition: int32 }
 const topicPartitions = struct({ topicId: uuid, partitions: array(int32) })
 
-/** Tags from this one on belong to this project. Other readers skip them. */
+/** The first tag number of Millrace's own tagged fields. Other readers skip these fields. */
 const OWN_TAGS = 10_000
 
-/** A committed offset. Version 4 names the topic by its id too, as in Kafka since 4.1. The coordinator only reads it: see `headers.ts`. */
+/**
+ * A committed offset. Version 4 (Kafka 4.1 and later) adds the topic id. The coordinator reads version 4 but does not
+ * write it: see `headers.ts`.
+ */
 const OffsetCommitValue = message({
   name: 'OffsetCommitValue',
   versions: [0, 4],
@@ -74,10 +77,10 @@ const OffsetCommitValue = message({
     leaderEpoch: ignorable(since(3, int32, -1)),
     metadata: string,
     commitMs: int64,
-    /** Set when the commit had its own retention time; else -1. */
+    /** The expiry time if the commit specified its own retention time, or else -1. */
     expireMs: between(1, 1, int64, -1),
     topicId: ignorable(tagged(0, 4, uuid, ZERO_UUID)),
-    /** `expireMs` in version 4, as an earlier release wrote it. */
+    /** The tagged field in which an earlier release stored `expireMs` in version 4. */
     ownExpireMs: tagged(OWN_TAGS, 4, int64, -1),
   },
 })
@@ -115,12 +118,12 @@ const ConsumerGroupValue = message({
   fields: {
     epoch: int32,
     metadataHash: tagged(0, 0, hash64, 0),
-    /** When the group lost its last member. Kafka does not write it, and lets offsets expire too early. */
+    /** When the group lost its last member. Kafka does not store this, and so expires offsets too early. */
     emptyMs: tagged(OWN_TAGS, 0, int64, -1),
   },
 })
 
-/** The topics of a group in Kafka before 4.1. It is read only to be removed. */
+/** A group's topic metadata as written by Kafka before 4.1. It is read only so that it can be deleted. */
 const ConsumerPartitionsValue = message({
   name: 'ConsumerGroupPartitionMetadataValue',
   versions: [0, 0],
@@ -160,7 +163,10 @@ const ConsumerMemberValue = message({
       }),
       null,
     ),
-    /** Topics of its regular expression or classic subscription that the member may not describe, and is not assigned. Kafka does not write it. */
+    /**
+     * Topics that match the member's regex or classic subscription but are withheld from it, because it may not
+     * describe them. Kafka does not write this field.
+     */
     hiddenTopics: tagged(OWN_TAGS, 0, array(string), []),
   },
 })
@@ -257,16 +263,19 @@ function key<const N extends string, const F extends Parameters<typeof struct>[0
 }
 
 interface OffsetValue extends TypeOf<typeof OffsetCommitValue> {
-  /** When the group had members and was found not to read the topic. Absent if it has read the topic since. */
+  /** When none of the group's members was found to subscribe to the topic. Absent if a member has subscribed since. */
   readonly unreadMs?: number
 }
 
 type StoredGroup = TypeOf<typeof GroupMetadataValue>
 
 interface GroupValue extends StoredGroup {
-  /** The hash of the topics for which the coordinator has requested a rebalance, if that left partitions unassigned. */
+  /**
+   * The hash of the topics for which the coordinator last requested a rebalance. Set only if that rebalance still left
+   * partitions unassigned.
+   */
   readonly requestedHash?: number
-  /** `protocols` has the names of all that a member supports, if there are several. */
+  /** The members. If a member supports several protocols, `protocols` lists their names. */
   readonly members: readonly (StoredGroup['members'][number] & { readonly protocols?: readonly string[] })[]
 }
 
@@ -306,7 +315,6 @@ type RecordOf<T> =
 /** A record with its type name. A null value is a tombstone. */
 export type GroupRecord = RecordOf<AnyKind>
 export type GroupRecordName = GroupRecord['name']
-/** The record of one type. */
 export type RecordNamed<N extends GroupRecordName> = Extract<GroupRecord, { readonly name: N }>
 /** The value of one record type, without the tombstone. */
 export type ValueOf<N extends GroupRecordName> = NonNullable<RecordNamed<N>['value']>

@@ -3,7 +3,8 @@ import type { TopicNames } from './topic-names.ts'
 import { TopicPattern } from './topic-pattern.ts'
 
 /**
- * The number of matching steps allowed in one call, for all patterns together: at worst a fifth of a second, and usually some milliseconds.
+ * The regex matching steps allowed in one call, across all patterns. Spending the budget usually takes a few
+ * milliseconds, and 200 ms at worst.
  */
 export interface Budget {
   steps: number
@@ -19,8 +20,8 @@ export class RegexResolution {
   private checkedCount = 0
 
   /**
-   * An invalid pattern, which another broker may have accepted, matches no topic. An expensive one was accepted by an earlier version, and its group must keep its
-   * partitions.
+   * An invalid pattern, which another broker may have accepted, matches no topic. No cost limit applies here, so a
+   * group keeps its partitions if an earlier version accepted its expensive pattern.
    */
   constructor(text: string) {
     const pattern = TopicPattern.compile(text, Infinity)
@@ -45,7 +46,7 @@ export class RegexResolution {
     return true
   }
 
-  /** Whether this name was compared, and matches. */
+  /** Whether this topic name has been tested and matches the pattern. */
   has(name: string): boolean {
     return this.found.has(name)
   }

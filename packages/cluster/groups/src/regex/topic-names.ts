@@ -1,15 +1,15 @@
 import type { TopicsView } from '../config.ts'
 
 /**
- * All topic names in the order in which they were first seen, so that a pattern has to be compared only with new names.
- * Names of deleted topics are kept until they are the majority. Then the list is rebuilt, as a new edition.
+ * All topic names in the order in which they were first seen, so that a pattern only has to be tested against new
+ * names. The list is rebuilt when most of its names belong to deleted topics.
  */
 export class TopicNames {
   private readonly view: TopicsView
   private version: number | null = null
   private seen = new Set<string>()
   private deleted = new Set<string>()
-  /** Increases when the list is rebuilt; positions in an older edition are then invalid. */
+  /** Increases when the list is rebuilt, which invalidates all earlier positions in it. */
   generation = 0
   names: string[] = []
 

@@ -6,9 +6,12 @@ export interface PatternProblem {
   readonly problem: string
 }
 
-/** In characters. Longer patterns take milliseconds to compile. */
+/** The maximum length of a pattern, in characters. Longer patterns take milliseconds to compile. */
 const MAX_PATTERN = 4096
-/** The maximum cost of a pattern. A list of topic names of {@link MAX_PATTERN} stays below it. Short patterns with repetitions can take seconds. */
+/**
+ * The maximum matching cost of a pattern. Even a short pattern can take seconds if it uses repetition. A plain list of
+ * topic names of up to {@link MAX_PATTERN} characters stays below this limit.
+ */
 const MAX_COST = 5000
 
 /**

@@ -7,7 +7,10 @@ import { notReady } from './heartbeats.ts'
 import type { DeleteShareOffsets, ResetShareOffsets, ShareOutcome } from '../share-requests.ts'
 import { markDeleting, newTopicState, type TopicState } from './topic-states.ts'
 
-/** AlterShareGroupOffsets. The other partitions of a topic that is new to the group start as `share.auto.offset.reset` says. */
+/**
+ * Handles AlterShareGroupOffsets. If a topic is new to the group, its partitions that the request omits start according
+ * to `share.auto.offset.reset`.
+ */
 export function resetOffsets(group: ShareGroup, { topics, reply }: ResetShareOffsets, call: CallContext): void {
   const problem = validateChange(group)
   if (problem !== null) return call.out.respond(group.groupId, reply, problem)

@@ -5,7 +5,7 @@ import { DONE, type ShareGroup } from './group.ts'
 import type { DescribeShareGroupResponse } from '../share-requests.ts'
 import { partitionRange } from './topic-states.ts'
 
-/** The name of Kafka's only assignor for share groups, which `group.share.assignors` has by default. */
+/** Kafka's only assignor for share groups, and the default of `group.share.assignors`. */
 const ASSIGNOR = 'simple'
 
 export function describeShareGroup({ replayed, context, state }: ShareGroup): DescribeShareGroupResponse {

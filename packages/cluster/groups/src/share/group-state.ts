@@ -42,7 +42,7 @@ export class ShareGroupState {
   readonly targets = new Map<string, Assignment>()
   private readonly current = new Map<string, CurrentShareAssignment>()
 
-  /** False when the log has no records of the group (any more). */
+  /** Whether the log currently holds any records for this group. */
   get exists(): boolean {
     return this.epoch !== 0 || this.members.size > 0 || this.states !== NO_STATES
   }

@@ -23,7 +23,7 @@ type Respond = (outcome: ShareOutcome, out: GroupDecisionBuilder) => void
 
 /** As for consumer groups: a new group has epoch 2 after its first member has joined. */
 const FIRST_EPOCH = 1
-/** How long the request for a reset or deletion waits for it. Clients give up after 30 s. */
+/** How long a request waits for its reset or deletion to complete. Clients time out after 30 s. */
 const MAX_WAIT_MS = 15_000
 
 export const DONE: ShareOutcome = { error: ErrorCode.NONE, message: null }
@@ -46,7 +46,7 @@ export class ShareGroup {
   readonly changes: StateChanges
   /** When the session of each member expires. */
   private readonly sessions = new Map<string, number>()
-  /** A lower bound for the first of those times. */
+  /** A lower bound for the earliest session expiry. */
   private sessionsDueMs = Number.POSITIVE_INFINITY
   private assignable = new TopicSet()
   /** The request for the reset or deletion in progress. */
@@ -123,7 +123,7 @@ export class ShareGroup {
 
   // Members
 
-  /** Stores what a member sent. */
+  /** Stores the metadata from a member's heartbeat. */
   update(memberId: string, metadata: ValueOf<'shareMember'>, call: CallContext): void {
     const before = this.replayed.members.get(memberId)
     const isSubscriptionKept = before !== undefined && sameNames(before.topicNames, metadata.topicNames)
@@ -189,7 +189,7 @@ export class ShareGroup {
     this.changes.tick({ nowMs, out })
   }
 
-  /** Follows changes of the topics and of their delivery state. */
+  /** Updates the assignment after topics or their delivery state have changed. */
   topicsChanged(nowMs: number, out: GroupDecisionBuilder): void {
     if (!this.exists) return
     const call = { nowMs, out }
@@ -212,7 +212,7 @@ export class ShareGroup {
     this.topicsChanged(call.nowMs, call.out)
   }
 
-  /** Creates the state of a topic again, where it is missing. */
+  /** Recreates the missing delivery state of a topic's partitions. */
   stateMissing(topicId: Uuid, call: CallContext): void {
     const topic = this.replayed.states.topics.get(topicId)
     if (topic === undefined || topic.ready === 0) return
@@ -242,7 +242,7 @@ export class ShareGroup {
 
   // Assignments
 
-  /** Starts a new epoch. This also creates the group. */
+  /** Starts a new epoch with a new assignment, and creates the group if it does not exist yet. */
   reassign(call: CallContext): void {
     this.refreshTopics(call)
     this.bumpGroupEpoch(call)
@@ -253,7 +253,7 @@ export class ShareGroup {
     const { replayed, context } = this
     const subscribed = replayed.subscribedTopics()
     const intents = new Map<Uuid, TopicState | null>()
-    // Topics without a subscriber are followed too: the records of their new partitions are lag.
+    // Also track topics that have no subscriber now, because records in their new partitions count as lag.
     const followed = new Set(subscribed)
     for (const [topicId, { name }] of replayed.states.topics) {
       if (context.topics.byId(topicId) === null) intents.set(topicId, null)
@@ -263,7 +263,8 @@ export class ShareGroup {
       const topicInfo = context.topics.byName(name)
       if (topicInfo === null) continue
       const topic = replayed.states.topics.get(topicInfo.id) ?? newTopicState(name)
-      // Partitions that are added while the first ones are being created wait for the next round, because they start at another offset.
+      // If state is still being created for the topic, newly added partitions wait for the next round, because they
+      // need a different start offset.
       if (!topic.isDeleting && topic.ready === topic.known && topic.known < topicInfo.partitions)
         intents.set(topicInfo.id, { ...topic, known: topicInfo.partitions })
     }

@@ -8,7 +8,7 @@ import type { ConsumerHeartbeatResponse } from '../requests.ts'
 import type { ShareGroup } from './group.ts'
 import type { ShareHeartbeat } from '../share-requests.ts'
 
-/** Creating delivery state takes a few commits, and a member has nothing to do until then. */
+/** A short heartbeat interval for members that sit idle while delivery state is created, which takes a few commits. */
 const CREATING_STATE_HEARTBEAT_MS = 100
 
 /** ShareGroupHeartbeat: a member joins, stays or leaves. */
@@ -30,7 +30,7 @@ export function handleHeartbeat(
   group.update(memberId, { rackId: request.rackId ?? before?.rackId ?? null, clientId, clientHost, topicNames }, call)
   group.reconcileMember(memberId, memberEpoch, call)
   const current = group.replayed.currentAssignment(memberId)
-  // A member sends its subscription again when it does not know what became of its last request.
+  // A member resends its subscription when it may have missed a response, so resend the assignment too.
   const sendsAssignment = current.memberEpoch !== memberEpoch || request.topicNames !== null
   return {
     ...response,
@@ -69,7 +69,7 @@ function validateJoin(group: ShareGroup, { memberId }: ShareHeartbeat): Rejectio
   return notReady(group)
 }
 
-/** Why a group can neither get a member nor a reset or deletion now. Clients retry on this error. */
+/** Returns a retriable error if the group cannot accept a new member, a reset or a deletion right now. */
 export function notReady(group: ShareGroup): Rejection | null {
   const error = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
   if (group.isChanging) return rejection(error, 'a reset or deletion of the share group is in progress: try again')
@@ -80,7 +80,7 @@ export function notReady(group: ShareGroup): Rejection | null {
   )
 }
 
-/** The previous epoch is accepted too, because the response with the new one may have been lost. */
+/** Validates the member's id and epoch. The previous epoch is accepted too, in case the last response was lost. */
 function validateMember({ replayed }: ShareGroup, request: ShareHeartbeat): Rejection | null {
   const { memberId } = request
   if (!replayed.members.has(memberId)) return notMember(request, 'it has left, or its session has expired')

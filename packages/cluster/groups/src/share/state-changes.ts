@@ -5,21 +5,24 @@ import type { ShareGroupState } from './group-state.ts'
 import { isPending, partitionRange, toRecordValue, type TopicState, type TopicStates } from './topic-states.ts'
 
 const RETRY_MS = { first: 100, max: 10_000 }
-/** A round has no result if its record took too long to commit. Otherwise it has one well within this time. */
+/**
+ * How long to wait for a round's result. It normally arrives much sooner, but never arrives if the round's record took
+ * too long to commit.
+ */
 const ROUND_TIMEOUT_MS = 30_000
 
 interface RunningRound {
   readonly round: ShareStateRound
-  /** The pending topics when it began. */
+  /** The topics with pending changes when the round began. */
   readonly topics: ReadonlyMap<Uuid, TopicState>
 }
 
 /**
- * Creates, resets and deletes the delivery state of a share group. The intent is recorded first, so the next coordinator continues with it. It is
- * then carried out in rounds, one at a time, until the store has confirmed each topic.
+ * Creates, resets and deletes the delivery state of a share group. The intended change is logged first, so that a new
+ * coordinator can resume it. It is then applied in rounds, one at a time, until the store has confirmed each topic.
  *
- * Every round begins with a record, also a retry, and is sent only when that is committed. So a broker that has lost the group without knowing it
- * does not go on deleting or resetting state that the new coordinator has put to use.
+ * Every round, including a retry, first writes a record and is sent only once that record is committed. This stops a
+ * deposed coordinator from deleting or resetting state that its successor is using.
  */
 export class StateChanges {
   /** When the next round begins, unless a result comes first. */
@@ -40,7 +43,7 @@ export class StateChanges {
     if (this.pending().size > 0) this.dueMs = nowMs
   }
 
-  /** Records new intents for these topics, and begins to carry them out. Null forgets a topic. */
+  /** Records the intended state of these topics and starts applying it. A null state removes the topic's entry. */
   request(
     intents: Iterable<readonly [Uuid, TopicState | null]>,
     call: CallContext,
@@ -63,7 +66,7 @@ export class StateChanges {
     else this.dueMs = Number.POSITIVE_INFINITY
   }
 
-  /** A round has ended. All changes of the topics that are not in `failed` are committed. */
+  /** Handles the end of a round, which has committed the changes of every topic that is not in `failed`. */
   ended(round: ShareStateRound, failed: ReadonlySet<Uuid>, call: CallContext): void {
     const { running, replayed } = this
     if (running?.round !== round) return
@@ -103,15 +106,18 @@ export class StateChanges {
   }
 }
 
-/** `topic` may have got further intents while `done` was carried out, but no resets if that had some. */
+/**
+ * Returns a topic's state after a round has applied `done`. More changes may have been requested during the round, but
+ * a new reset cannot have been if `done` contained one.
+ */
 function stateAfter(topic: TopicState, done: TopicState): TopicState {
   if (topic.isDeleting) return topic
-  // States that were found missing meanwhile are not among those that the round created.
+  // If state was reported missing during the round, the round did not recreate it, so do not advance `ready`.
   const ready = topic.ready === done.ready ? done.known : topic.ready
   return { ...topic, ready, resets: done.resets.length > 0 ? [] : topic.resets }
 }
 
-/** Partitions that are added to a topic start at 0, so that the group misses none of their records. */
+/** Builds the store changes for a topic. Partitions added later start at offset 0, so the group misses no records. */
 function buildChanges(topicId: Uuid, { ready, known, resets, isDeleting }: TopicState): ShareStateChange[] {
   if (isDeleting)
     return partitionRange(0, known).map((partition) => ({ action: 'delete', topicId, partition, startOffset: -1 }))

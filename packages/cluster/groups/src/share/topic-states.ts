@@ -7,7 +7,7 @@ export interface TopicState {
   readonly name: string
   /** The partitions below this number have state, and may be assigned. */
   readonly ready: number
-  /** The partitions below this number may have state. It is being created for those that are not ready. */
+  /** The partitions below this number may have state. State is being created for those from `ready` upwards. */
   readonly known: number
   /** Resets that are still to be applied. */
   readonly resets: readonly StartOffset[]
@@ -16,7 +16,7 @@ export interface TopicState {
 
 export interface TopicStates {
   readonly topics: ReadonlyMap<Uuid, TopicState>
-  /** The group itself is removed as soon as it has no state left. */
+  /** If true, the group itself is removed as soon as it has no state left. */
   readonly isDeletingGroup: boolean
 }
 
@@ -58,7 +58,10 @@ export function toRecordValue({ topics, isDeletingGroup }: TopicStates): ValueOf
   }
 }
 
-/** Kafka may list any set of partitions. Those after a gap count as not ready, which is harmless: creating a state that exists changes nothing. */
+/**
+ * Decodes the topic states. A record written by Kafka may have gaps in its partition list. Partitions after a gap count
+ * as not ready, which is harmless because creating state is idempotent.
+ */
 export function fromRecordValue(value: ValueOf<'shareTopics'>): TopicStates {
   const topics = new Map<Uuid, TopicState>()
   for (const { topicId, topicName, partitions } of [...value.initialized, ...value.initializing]) {

@@ -20,7 +20,7 @@ export function texts(assignment: Assignment): string[] {
   return [...assignment].flatMap(([topic, partitions]) => partitions.map((partition) => `${topic}-${partition}`))
 }
 
-/** The same members with the new assignment as the previous one. */
+/** Returns the members with `result` as their previous assignment. */
 export function after(members: readonly AssignorMember[], result: ReadonlyMap<string, Assignment>): AssignorMember[] {
   return members.map((one) => ({ ...one, previous: result.get(one.memberId) ?? new Map() }))
 }

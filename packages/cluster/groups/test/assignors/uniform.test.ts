@@ -116,8 +116,8 @@ describe('the uniform assignor with equal subscriptions', () => {
 })
 
 /**
- * The most partitions that can stay: each member keeps up to its share, and as many members as there are remaining
- * partitions keep one more.
+ * Checks that as few partitions as possible have moved. Each member can keep up to its even share, and each leftover
+ * partition lets one member keep one more.
  */
 function expectLeastMoved(
   members: readonly AssignorMember[],

@@ -404,7 +404,7 @@ describe('a new coordinator', () => {
     const led = harness.join({ groupInstanceId: 'i', memberId: first.memberId }).response
     const follower = joins.response
     harness.sync({ ...led, groupInstanceId: 'i' })
-    // With its new member id it comes after the other member in the record.
+    // The restart gives the leader a new member id, which puts it after the other member in the record.
     const { memberId } = harness.join({ groupInstanceId: 'i' }).response
     harness.reload()
     expect(harness.join({ memberId: follower.memberId }).response).toMatchObject({ leader: memberId, members: [] })

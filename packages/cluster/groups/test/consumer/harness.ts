@@ -41,7 +41,7 @@ export class Topics implements TopicsView {
     this.version++
   }
 
-  /** It remembers few changes, so that tests also reach the case in which they are unknown. */
+  /** Remembers only the last few changes, so that tests also cover the case of an unknown change history. */
   changedSince(version: number): ReadonlySet<string> | null {
     return this.version - version > 4 ? null : new Set(this.changes.slice(version - 1))
   }
@@ -104,7 +104,7 @@ function counting(): Random {
   return random
 }
 
-/** The fields of a heartbeat; missing ones have not changed. */
+/** The fields of a heartbeat. Omitted fields are sent as unchanged. */
 type Said = Fields<ConsumerHeartbeat>
 
 /** The identity of a member in an offset commit. */
@@ -171,7 +171,6 @@ export class GroupHarness {
     this.turn((out) => this.group.topicsChanged(this.nowMs, out))
   }
 
-  /** Deletes the group. */
   remove(): void {
     this.turn((out) => this.group.writeTombstones(out))
   }

@@ -14,9 +14,9 @@ interface Subscription {
 }
 
 /**
- * Behaves like a client library: it needs time to revoke partitions, sends the owned partitions with some heartbeats
- * only, and misses some responses. It gives up all partitions without a response for a session timeout, or when it does
- * not revoke in time.
+ * Behaves like a client library: it takes time to revoke partitions, reports its owned partitions in only some
+ * heartbeats, and misses some responses. It drops all partitions if it gets no response within the session timeout, or
+ * if it does not revoke in time.
  */
 class SlowConsumer {
   memberId: string
@@ -91,7 +91,7 @@ class SlowConsumer {
     this.askedMs = Number.POSITIVE_INFINITY
   }
 
-  /** Must be called before time passes. */
+  /** Drops all partitions if a timeout expires within `afterMs`. Call this before advancing the clock. */
   giveUpIfLate(afterMs: number): void {
     const nowMs = this.group.nowMs + afterMs
     if (nowMs - this.heardMs >= SESSION_MS || nowMs - this.askedMs >= REBALANCE_MS) this.giveUp()
@@ -139,7 +139,7 @@ class World {
     this.consumers.set(consumer.memberId, consumer)
   }
 
-  /** The records cannot be written: no response is sent, and a new coordinator loads the log. */
+  /** Simulates a failed write: no response is sent, and a new coordinator loads the log. */
   fail(decide: () => void): void {
     const { log } = this.group
     const written = log.length
@@ -224,7 +224,9 @@ describe('random members of a consumer group', () => {
   })
 })
 
-/** All live members send heartbeats until silent ones are removed and each subscribed partition has one owner. */
+/**
+ * Sends heartbeats from all live members until silent members are removed and each subscribed partition has one owner.
+ */
 function comeToRest(world: World): void {
   const { group, consumers } = world
   for (let round = 0; round < 30; round++) {

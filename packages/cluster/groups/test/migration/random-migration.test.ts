@@ -18,7 +18,7 @@ abstract class Consumer {
   readonly owned = new Set<number>()
   protected readonly world: World
   protected heardMs: number
-  /** When it was asked to revoke partitions or to join again. */
+  /** When the consumer was asked to revoke partitions or to rejoin. */
   protected askedMs = Number.POSITIVE_INFINITY
 
   constructor(world: World) {
@@ -40,7 +40,7 @@ abstract class Consumer {
     this.forget()
   }
 
-  /** Must be called before time passes. */
+  /** Drops all partitions if a timeout expires within `afterMs`. Call this before advancing the clock. */
   giveUpIfLate(afterMs: number): void {
     const atMs = this.world.nowMs + afterMs
     if (atMs - this.heardMs >= this.sessionMs || atMs - this.askedMs >= REBALANCE_MS) this.giveUp()
@@ -132,7 +132,10 @@ class Classic extends Consumer {
     this.awaitJoin(this.joining)
   }
 
-  /** An error does not show how long the coordinator keeps the member in the group. */
+  /**
+   * Restarts the client's session timer unless the request failed. An error does not prove that the session was
+   * extended.
+   */
   private askedNow(asked: Asked<{ readonly error: ErrorCode }>): void {
     if (asked.waits || asked.response.error === ErrorCode.NONE) this.heardMs = this.world.nowMs
   }
@@ -250,7 +253,7 @@ class World {
     this.consumers.splice(at % Math.max(1, this.consumers.length), 1)
   }
 
-  /** All live consumers except one do what is required before time passes. */
+  /** Lets every live consumer except `slow` act, and then advances the clock. */
   pass(ms: number, slow: number): void {
     for (const [at, consumer] of this.consumers.entries()) if (at !== slow) consumer.act()
     for (const consumer of this.consumers) consumer.giveUpIfLate(ms)
@@ -353,7 +356,7 @@ test('in a group with random members of both protocols, no partition has two own
         world.check()
       }
       world.comeToRest()
-      // In a group at rest, no rebalance that is under way picks the new partition up.
+      // Add a partition while the group is idle, so that no ongoing rebalance picks it up by chance.
       world.addPartition()
       for (const [kind, at] of all.slice(0, 2)) STEPS[kind]?.(world, at)
       world.comeToRest()

@@ -33,7 +33,7 @@ function ofClassicMembers(): QuietGroup {
   return { harness, leave: () => void harness.leave({ memberId }) }
 }
 
-/** The member of the consumer protocol leaves first, or last. */
+/** A group with members of both protocols. `last` is the type of the member that leaves last. */
 function ofBoth(last: 'classic' | 'consumer'): QuietGroup {
   const { harness, leave } = ofConsumers()
   const { memberId } = harness.joinNew().response
@@ -117,7 +117,7 @@ describe('the offsets of an empty group', () => {
   test.each([30, -30])('do not expire when the clock was wrong by %i days at the start, and is set right', (days) => {
     const harness = new ShardHarness()
     harness.topics.set('t', 1)
-    // The time of the coordinator starts with the wrong clock and follows the right one slowly.
+    // The coordinator's time starts from the wrong wall clock and converges only slowly on the corrected one.
     harness.nowMs += (30 + days) * DAY_MS
     harness.wrongMs = -days * DAY_MS
     harness.reload()
@@ -131,7 +131,10 @@ describe('the offsets of an empty group', () => {
     expect(harness.fetch()).toEqual({ 't:0': 5 })
   })
 
-  /** Commits while the clocks of the coordinator are late by some days. Its own time goes on as before when the wall clock is set right. */
+  /**
+   * Commits while both of the coordinator's clocks are `days` behind. Correcting the wall clock does not affect its
+   * monotonic time.
+   */
   function committedLate(days: number, retentionMs = -1): ShardHarness {
     const harness = new ShardHarness()
     harness.topics.set('t', 1)
@@ -211,7 +214,7 @@ class Readers {
   private readonly members = new Map<string, { memberId: string; generation: number }>()
   private readonly isClassic: boolean
 
-  /** The offset of `quiet` is older than the retention time. */
+  /** Sets up a group whose offset for the topic `quiet` is older than the retention time. */
   constructor(protocol: string) {
     this.isClassic = protocol === 'classic'
     for (const topic of ['busy', 'quiet']) this.harness.topics.set(topic, 1)

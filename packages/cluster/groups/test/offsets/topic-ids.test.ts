@@ -6,7 +6,7 @@ import { compacted, ShardHarness } from '../shard-harness.ts'
 
 const CHECK_MS = 600_000
 
-/** A topic `t` that is deleted and created again, with an offset of its former self. */
+/** Commits an offset for topic `t`, and then deletes and recreates the topic. */
 function recreated({ newPartitions = 1, retentionMs = -1 } = {}): ShardHarness {
   const harness = new ShardHarness()
   harness.topics.set('t', 1)
@@ -94,7 +94,7 @@ test('an offset for a topic that the metadata do not contain yet is returned onc
 describe('an offset in a transaction that is open while its topic is deleted and created again', () => {
   const producer = { producerId: 7, producerEpoch: 0 }
 
-  /** The transactional records are not in the log of the harness. */
+  /** Commits an offset in a transaction and returns its records, which the harness does not add to its log. */
   function commit(harness: ShardHarness, offset: number, producerId = 7): readonly CoordinatorRecord[] {
     const partitions = [{ partition: 0, offset, leaderEpoch: -1, metadata: '' }]
     const { transactional } = harness.shard.handle(

@@ -6,7 +6,7 @@ import { compacted, ShardHarness } from '../shard-harness.ts'
 import type { JoinGroupResponse, OffsetCommitResponse, OffsetFetchResponse } from '../shapes.ts'
 import { SeededRandom } from '../../../runtime/src/random.ts'
 
-/** What the log has: the records of transactions, and the markers that end them. */
+/** A log entry: a transactional record, or the marker that ends a transaction. */
 type Written = { readonly producerId: number; readonly key: Uint8Array; readonly value: Uint8Array | null } | Ended
 interface Ended {
   readonly producerId: number
@@ -61,7 +61,7 @@ class Transactions {
       else shard.replay(one.key, one.value, one.producerId)
   }
 
-  /** The offset for a consumer that wants a stable one, or its error. */
+  /** Fetches the offset with `requireStable`, and returns the offset or the error. */
   stable(): number | string {
     const { shard, nowMs } = this.harness
     let answer: OffsetFetchResponse | null = null

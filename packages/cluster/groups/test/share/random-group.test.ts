@@ -28,7 +28,7 @@ function step(world: ShareWorld, random: SeededRandom): void {
     },
   ])()
   harness.advance(0)
-  // A round that has timed out is over: the store responds within ten seconds.
+  // Drop timed-out rounds. The real store responds within ten seconds, so it could not apply them any more.
   world.rounds.splice(0, world.rounds.length - 1)
 }
 

@@ -17,7 +17,9 @@ export class ShareWorld {
     },
   })
 
-  /** A heartbeat. With topics it joins, without any it stays. */
+  /**
+   * Sends a heartbeat. By default, it joins the group if `topicNames` is given, and otherwise keeps the member alive.
+   */
   beat(memberId: string, topicNames: readonly string[] | null, epoch?: number): ConsumerHeartbeatResponse {
     const memberEpoch = epoch ?? (topicNames === null ? (this.epochs.get(memberId) ?? 1) : 0)
     const fields = { groupId: 'g', memberId, memberEpoch, topicNames, rackId: null, clientId: 'c', clientHost: '/h' }
@@ -43,7 +45,7 @@ export class ShareWorld {
     })
   }
 
-  /** Ends the oldest round. One that fails may have been applied. */
+  /** Ends the oldest round. A round can be applied and still report a failure. */
   endRound({ isApplied = true, fails = false } = {}): void {
     const round = this.rounds.shift()
     if (round === undefined) return

@@ -23,17 +23,17 @@ export type AuthorizationResult<Request, Response> =
       readonly request?: Request
       /** Adds the errors of the denied part to the response, and removes what the principal may not see. */
       readonly complete?: (response: Response) => Response
-      /** For handlers that look up topics themselves, because a request can name them by id or in a session. */
+      /** A per-topic check for handlers that resolve topics themselves, from topic ids or a fetch session. */
       readonly topicError?: TopicError
     }
 
 /** Authorizes a request. Every API has one; it is called only if the node has an authorizer. */
 export type AccessRule<Request, Response> = (call: Call<Request>) => AuthorizationResult<Request, Response>
 
-/** For APIs that also work before a client has authenticated. */
+/** The access rule for APIs that also work before a client has authenticated. */
 export const allowAll = (): null => null
 
-/** An error with its message, as many responses have it. */
+/** An error code and message, in the shape that many responses use. */
 export interface Failure {
   readonly errorCode: ErrorCode
   readonly errorMessage: string
@@ -61,7 +61,7 @@ export const NO_AUTHORIZER: Failure = {
   errorMessage: 'this cluster has no authorizer: set authorizer.class.name on all nodes to use ACLs',
 }
 
-/** For requests about the cluster as a whole. */
+/** Creates an access rule that requires `operation` on the cluster. */
 export function onCluster<Request, Response>(
   operation: Operation,
   failed: (request: Request, error: Failure, version: number) => Response,
@@ -70,7 +70,7 @@ export function onCluster<Request, Response>(
     permissions.mayCluster(operation) ? null : { response: failed(request, CLUSTER_DENIED, version) }
 }
 
-/** For requests about one group. */
+/** Creates an access rule that requires `operation` on the request's group. */
 export function onGroup<Request extends { readonly groupId: string }, Response>(
   operation: Operation,
   failed: (error: ErrorCode, request: Request, version: number) => Response,
@@ -86,7 +86,7 @@ export function topicReadError(permissions: Permissions): TopicError {
   return (name) => (permissions.mayTopic(Operation.READ, name) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED)
 }
 
-/** Separates what is allowed from what is not. Null if everything is. */
+/** Splits items into allowed and denied. Returns null if all are allowed. */
 export function splitByAccess<T>(
   all: readonly T[],
   isAllowed: (one: T) => boolean,

@@ -32,7 +32,10 @@ function entryFor<Request>(api: Api<Request>, subjects: (request: Request) => re
   return [api.key, subjects]
 }
 
-/** What each administrative request changes, without values, which may be secret. */
+/**
+ * For each administrative API, lists the resources that a request changes. Values are omitted because they may be
+ * secret.
+ */
 const SUBJECTS: ReadonlyMap<number, Subjects> = new Map([
   entryFor(CreateTopicsApi, ({ topics }) => topics.map(({ name }) => name)),
   entryFor(DeleteTopicsApi, ({ topics, topicNames }) => [
@@ -74,7 +77,7 @@ const SUBJECTS: ReadonlyMap<number, Subjects> = new Map([
   entryFor(RemoveRaftVoterApi, ({ voterId }) => [`controller ${voterId}`]),
 ])
 
-/** What an administrative request changes; nothing for other requests. */
+/** Returns the resources that an administrative request changes, or an empty list for other requests. */
 export function auditSubjects({ key }: Api, request: unknown): readonly string[] {
   return SUBJECTS.get(key)?.(request as never) ?? []
 }

@@ -3,9 +3,9 @@ import { ANONYMOUS, Operation, ResourceType } from '@millrace/security'
 import type { Exchange } from '../connections/exchange.ts'
 import { auditSubjects } from './administrative-requests.ts'
 
-/** A request can name thousands of topics. */
+/** The maximum number of resources in one log entry. A request can name thousands of topics. */
 const MAX_SUBJECTS = 20
-/** In characters. Long enough for any topic name with its description. */
+/** The maximum length of a logged resource, in characters. Any topic name fits, with its description. */
 const MAX_SUBJECT = 500
 
 /** Logs who did or attempted what. Events that clients can repeat without any permission are logged at most once every ten seconds. */
@@ -24,7 +24,10 @@ export class AuditLog {
     this.limited.warn(`denied ${exchange.api.name}`, fields, 'a request was denied')
   }
 
-  /** `request` is the allowed part. Without an authorizer, only requests of authenticated clients are logged. */
+  /**
+   * Logs an accepted request, of which `request` is the authorized part. Without an authorizer, anonymous requests are
+   * not logged.
+   */
   accepted(exchange: Exchange, request: unknown, hasAuthorizer: boolean): void {
     if (!hasAuthorizer && exchange.connection.caller.principal === ANONYMOUS) return
     const subjects = auditSubjects(exchange.api, request)

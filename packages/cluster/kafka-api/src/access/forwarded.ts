@@ -56,7 +56,7 @@ const UNKNOWN_TOPIC = {
 
 type NamedTopic = DeleteTopicsRequest['topics'][number]
 
-/** A denied topic that is named by id has its name in the response only if the client may describe it. */
+/** If a denied topic was requested by id, the response reveals its name only if the client may describe it. */
 export const deleteTopicsAccess: AccessRule<DeleteTopicsRequest, DeleteTopicsResponse> = ({
   request,
   permissions,
@@ -66,7 +66,7 @@ export const deleteTopicsAccess: AccessRule<DeleteTopicsRequest, DeleteTopicsRes
   const { image } = deps.broker
   const resolveName = ({ name, topicId }: NamedTopic): string | null => name ?? image.topics.get(topicId)?.name ?? null
   const mayDelete = (name: string | null): boolean => name !== null && permissions.mayTopic(Operation.DELETE, name)
-  // The controller rejects a topic with neither name nor id.
+  // Let a topic with neither name nor id through, because the controller rejects it.
   const isNamed = ({ name, topicId }: NamedTopic): boolean => name !== null || topicId !== ZERO_UUID
   const topics = splitByAccess(request.topics, (one) => !isNamed(one) || mayDelete(resolveName(one)))
   const names = splitByAccess(request.topicNames, mayDelete)
@@ -109,13 +109,14 @@ export const createPartitionsAccess: AccessRule<CreatePartitionsRequest, CreateP
 interface RequestedSetting {
   readonly name: string
   readonly value: string | null
-  /** Only IncrementalAlterConfigs has one. 0 sets the value. */
+  /** The operation of an IncrementalAlterConfigs request, where 0 is SET. Absent in other requests. */
   readonly configOperation?: number
 }
 
 /**
- * Permission to change the settings of mirror topics would allow reading any topic of the source cluster, or stopping a mirror. But tools that clone or edit a
- * topic send all settings that they have read. `present` is null if this node does not know the topic yet.
+ * Whether a request changes a topic's mirror settings. Such a change is restricted, because it could expose any topic
+ * of the source cluster or stop a mirror. Unchanged values do not count, because tools that clone or edit a topic send
+ * back every setting. `present` is null if this node does not know the topic yet.
  */
 function changesMirrorSettings(
   given: readonly RequestedSetting[],
@@ -129,7 +130,7 @@ function changesMirrorSettings(
 
 type ConfigResource = 'resourceType' | 'resourceName'
 
-/** For AlterConfigs and IncrementalAlterConfigs. */
+/** The access rule for AlterConfigs and IncrementalAlterConfigs. */
 export function alterConfigsAccess<
   Request extends {
     readonly resources: readonly (Pick<AlterConfigsRequest['resources'][number], ConfigResource> & {

@@ -35,7 +35,10 @@ function toBitField(...operations: readonly Operation[]): number {
 /** Called when an operation of a request was denied. */
 export type OnDenied = (operation: Operation, type: ResourceType, name: string) => void
 
-/** The permissions of the principal of one request. `may…` authorizes what it requests; `sees…` only filters a response and is not logged. */
+/**
+ * The permissions of one request's principal. The `may…` methods authorize operations and log denials. The `can…`
+ * methods do not log, and are for filtering responses.
+ */
 export class Permissions {
   private readonly authorizer: Authorizer
   private readonly caller: Caller
@@ -69,7 +72,7 @@ export class Permissions {
     return this.may(operation, ResourceType.TRANSACTIONAL_ID, id)
   }
 
-  /** Whether there can be a topic on which the operation is allowed. */
+  /** Whether the operation is allowed on at least one possible topic name. */
   mayAnyTopic(operation: Operation): boolean {
     return this.authorizer.isAllowedOnAny(this.caller, operation, ResourceType.TOPIC)
   }
@@ -95,7 +98,7 @@ export class Permissions {
     return this.authorizer.allowedOperations(this.caller, ResourceType.GROUP, id) & GROUP_OPERATIONS
   }
 
-  /** None for a principal that may not describe the cluster. */
+  /** The authorized cluster operations as a bit field, or 0 if the principal may not describe the cluster. */
   clusterOperations(): number {
     if (!this.mayCluster(Operation.DESCRIBE)) return 0
     return this.authorizer.allowedOperations(this.caller, ResourceType.CLUSTER, CLUSTER_NAME) & CLUSTER_OPERATIONS

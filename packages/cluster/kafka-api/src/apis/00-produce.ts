@@ -36,18 +36,22 @@ const TRANSACTION_ABORTABLE_SINCE = 11
 const BUMPS_EPOCH_SINCE = 12
 /** The first version that names topics by id (KIP-516). */
 const TOPIC_IDS_SINCE = 13
-/** Nearly all requests complete within this time, and need not determine what they are waiting for. */
+/** The delay before a request checks what it is waiting for. Nearly all requests complete sooner and skip that work. */
 const FAST_PATH_MS = 50
-/** Kafka ignores the timeout of a request with acks=1, so clients may send any. Here it can wait for a disk. */
+/**
+ * The minimum timeout for acks=1. Kafka ignores that timeout, so clients may send any value, but here the request can
+ * have to wait for a disk.
+ */
 const MIN_ACKS_1_TIMEOUT_MS = 30_000
 /** The approximate memory that a request retains for a partition whose batch is written. */
 const PARTITION_BYTES = 256
 
 /**
- * Appends one batch per partition. Base offset and leader epoch are written into the bytes of the request, and the log
- * copies that slice. Each partition has its own error. With acks=all the response waits until
- * the batches are committed; after `timeout_ms` the others get REQUEST_TIMED_OUT, and stay in the log. With acks=0
- * there is no response, and an error closes the connection.
+ * Appends one batch per partition, and reports errors per partition. The base offset and leader epoch are patched into
+ * the request's bytes, which the log then copies.
+ *
+ * With acks=all, the response waits until the batches are committed. Batches still uncommitted after `timeout_ms` fail
+ * with REQUEST_TIMED_OUT but stay in the log. With acks=0, there is no response, and an error closes the connection.
  */
 export function produce(exchange: Exchange<ProduceResponse>, request: ProduceRequest, deps: HandlerDeps): void {
   new PendingProduce(exchange, request, deps).start()
@@ -62,8 +66,10 @@ export function producedPartitions({ topicData }: ProduceRequest): readonly Requ
 }
 
 /**
- * kafkajs has one request in flight per broker, and must not be made to retry needlessly: it then chooses other partitions, and loses or duplicates records.
- * librdkafka sends its software name, and Java sends -1 as the leader epoch.
+ * Detects kafkajs, which sends no software name (unlike librdkafka) and a leader epoch of 0 (Java sends -1).
+ *
+ * kafkajs has one request in flight per broker. Needless retries must be avoided, because it picks new partitions on a
+ * retry, and so loses or duplicates records.
  */
 function isFromKafkajs({ version, connection }: Exchange<ProduceResponse>, batch: Uint8Array): boolean {
   return version === KAFKAJS_VERSION && connection.software === 'unnamed' && leaderEpoch(batch, 0) === 0
@@ -77,8 +83,8 @@ interface ProduceTopic {
 }
 
 /**
- * One Produce request until its response. Once the batches are appended it has no reference to the bytes of the
- * request, because a response may wait long for followers.
+ * A Produce request in progress. It drops the request's bytes once the batches are appended, because the response may
+ * have to wait a long time for followers.
  */
 class PendingProduce extends Deadline {
   private readonly deps: HandlerDeps
@@ -89,12 +95,14 @@ class PendingProduce extends Deadline {
   private readonly transactionalId: string | null
   private readonly topics: ProduceTopic[] = []
   private readonly partitions: ProducePartition[] = []
-  /** Batches that are still being decompressed or compressed, and one more until `validate` has reached the last partition. */
+  /**
+   * The number of batches still being decompressed or compressed, plus one until `validate` reaches the last partition.
+   */
   private unvalidated = 1
   /** Lets the next request of the connection start; null if the batches were validated at once. */
   private release: (() => void) | null = null
   private incomplete = 0
-  /** The replicas that have received batches, until these are known to be written. */
+  /** The replicas that were given batches. Cleared once the batches are known to be written. */
   private replicas: readonly (Replica | null)[] = []
   private isLate = false
 
@@ -116,7 +124,7 @@ class PendingProduce extends Deadline {
     }
   }
 
-  /** Validates the batches and appends them. If that continues later, the next request of the connection waits. */
+  /** Validates and appends the batches. If that cannot finish at once, the connection's next request is held back. */
   start(): void {
     this.exchange.isWorking = true
     const validator = new BatchValidator(this.deps, {
@@ -128,7 +136,10 @@ class PendingProduce extends Deadline {
     if (this.unvalidated > 0) this.release = this.exchange.hold()
   }
 
-  /** A request can have millions of records, so other clients are served in between. The records are written even if the client disconnects meanwhile. */
+  /**
+   * Validates the batches, yielding to other clients because a request can hold millions of records. The records are
+   * written even if the client disconnects meanwhile.
+   */
   private validate(validator: BatchValidator, from: number): void {
     const { clock, timers } = this.deps.broker.world
     const { connection } = this.exchange
@@ -167,7 +178,10 @@ class PendingProduce extends Deadline {
     })
   }
 
-  /** The batches of a transaction may still be in memory, because they wait for its coordinator. */
+  /**
+   * Marks the request as waiting and reduces its memory charge. A transactional request keeps its full charge, because
+   * its batches may still be in memory, waiting for the transaction coordinator.
+   */
   private markWaitingForFollowers(): void {
     const { exchange, partitions, transactionalId } = this
     this.replicas = []
@@ -183,7 +197,7 @@ class PendingProduce extends Deadline {
     if (topicNameProblem(topic) !== null) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     if (isInternalTopic(topic) && this.exchange.clientId !== ADMIN_CLIENT) return ErrorCode.INVALID_TOPIC_EXCEPTION
     const { replicas } = this.deps.broker
-    // The request may have waited for others of its connection, and the name may belong to the next topic by now.
+    // Prefer the topic id: the topic may have been recreated while this request was queued behind others.
     return topicId === null ? replicas.find(topic, index) : replicas.findById(topicId, index)
   }
 
@@ -213,7 +227,7 @@ class PendingProduce extends Deadline {
       if (batch === null) this.complete(partition)
       else this.submit(replica as Replica, batch, this.appendCallback(partition))
     }
-    // The batches of a transaction may wait for its coordinator before they are staged.
+    // Do not recycle a transactional request's frame. Its batches may still be waiting for the coordinator.
     if (this.transactionalId === null && isRecyclable(frame)) this.recycleIfWritten(frame)
     this.times.submittedUs = this.deps.broker.world.clock.monotonicUs()
     if (acks !== 0) {
@@ -224,8 +238,8 @@ class PendingProduce extends Deadline {
   }
 
   /**
-   * The logs copy the batches at the end of this turn, or when their disks admit them. If one of them waits for another
-   * reason, the frame is left to the garbage collector.
+   * Recycles the frame once the logs have copied its batches, at the end of this turn or when their disks accept them.
+   * If a batch is delayed for any other reason, the frame is left to the garbage collector.
    */
   private recycleIfWritten(frame: Uint8Array): void {
     const { replicas } = this
@@ -237,9 +251,12 @@ class PendingProduce extends Deadline {
     })
   }
 
-  /** Continues once no disk lags behind with the batches. Until then they hold memory, which applies backpressure to their producers. */
+  /**
+   * Calls `proceed` once no batch is waiting for a slow disk. Until then the batches hold memory, which applies
+   * backpressure to producers.
+   */
   private whenWritten(proceed: () => void): void {
-    // Each replica is asked only once, because other producers may keep its queue from ever being empty.
+    // Wait for each replica only once, because other producers may keep its queue from ever being empty.
     let waits = 0
     const drained = (): void => {
       if (--waits === 0) this.exchange.connection.guard(proceed)
@@ -255,17 +272,20 @@ class PendingProduce extends Deadline {
     const isSerial = isFromKafkajs(this.exchange, batch)
     if (transactionalId === null || !isTransactional(batch, 0)) {
       replica.produced.append(batch, acks, callback, isSerial ? 'serial' : 'client')
-      // Then only a failure has a response.
+      // With acks=0, the callback runs only on failure, so do not wait for it.
       if (acks === 0) this.countDown()
       return
     }
     const raisesEpoch = this.exchange.version >= BUMPS_EPOCH_SINCE
     const transaction = { transactionalId, raisesEpoch, ...(isSerial && { isSerial }) }
-    // The batch may wait for the coordinator of the transaction, and the request must not complete before it.
+    // Treat acks=0 as acks=1, so that the request stays open while the batch waits for the transaction coordinator.
     replica.transactions.append(batch, acks === 0 ? 1 : acks, callback, transaction)
   }
 
-  /** The log calls this in a loop over several clients, so an error here must not reach it. */
+  /**
+   * Creates the callback for an append. It must not throw, because the log calls it in a loop that serves several
+   * clients.
+   */
   private appendCallback(partition: ProducePartition): AppendCallback {
     return (error, baseOffset, logStart, logAppendTimeMs, message) => {
       if (partition.completed) return
@@ -313,7 +333,10 @@ class PendingProduce extends Deadline {
       partition.currentLeader = { leaderId: known.leader, leaderEpoch: known.leaderEpoch }
   }
 
-  /** With acks=0 only closing the connection can report an error. Returns whether there was one. */
+  /**
+   * Closes the connection if a partition failed, which is the only way to report an error with acks=0. Returns whether
+   * it did.
+   */
   private closeOnError(): boolean {
     const failed = this.partitions.find(({ error }) => error !== ErrorCode.NONE)
     if (failed === undefined) return false
@@ -344,7 +367,7 @@ class PendingProduce extends Deadline {
   }
 }
 
-/** Each topic has its own error; a transactional id that the producer may not use is the error of all. */
+/** Authorizes each topic separately. If the transactional id is denied, all topics fail. */
 export const produceAccess: AccessRule<ProduceRequest, ProduceResponse> = ({ request, permissions }) => {
   const { transactionalId } = request
   if (transactionalId !== null && !permissions.mayTransactionalId(Operation.WRITE, transactionalId))

@@ -23,15 +23,15 @@ const NO_LEADERS: ReadonlyMap<FetchedPartition, CurrentLeader> = new Map()
 const NO_ENDPOINTS: readonly ClientEndpoint[] = Object.freeze([])
 
 /**
- * Returns whole batches below the high watermark, partition by partition in the order of the request or of its session.
+ * Returns whole batches below the high watermark, reading partitions in the order of the request or its session.
  *
- * The first partition with records returns its first batch even when that is larger than the limits, so that a large
- * batch never stops a consumer. All other batches respect the limits. The fetch waits up to `max_wait_ms` until
- * `min_bytes` are available, but not for more than the limits let into the response, and not when a partition has an
- * error, a diverging log or another replica to read from.
+ * The first partition with records returns its first batch even if that exceeds the size limits, so that a large batch
+ * never blocks a consumer. All other batches respect the limits.
  *
- * Followers do not replicate with this API, so a request with the id of a replica is forged and rejected
- * (CVE-2018-1288).
+ * The fetch waits up to `max_wait_ms` for `min_bytes`, capped at what the size limits allow. It returns at once if a
+ * partition has an error, a diverging log or a preferred read replica.
+ *
+ * Followers do not replicate with this API, so a request with a replica id is forged and is rejected (CVE-2018-1288).
  */
 export function fetch(exchange: Exchange<FetchResponse>, request: FetchRequest, deps: HandlerDeps): void {
   if (request.replicaId > CONSUMER || request.replicaState.replicaId > CONSUMER)
@@ -79,7 +79,7 @@ function startFetch(exchange: Exchange<FetchResponse>, request: FetchRequest, de
   exchange.onDisconnect = abort
   context.started({
     interrupt() {
-      // It has waited for records until now, which does not make it a slow request.
+      // Reset the start time, so that waiting for records does not make this count as a slow request.
       exchange.startUs = deps.broker.world.clock.monotonicUs()
       abort()
       connection.guard(() => exchange.respondParts(errorResponse(exchange, ErrorCode.INVALID_FETCH_SESSION_EPOCH)))
@@ -88,7 +88,9 @@ function startFetch(exchange: Exchange<FetchResponse>, request: FetchRequest, de
   pending.start()
 }
 
-/** The ACLs have changed while the fetch waited for records, a disk or the remote tier. */
+/**
+ * Authorizes the partitions again when the ACLs changed while the fetch waited for records, a disk or the remote tier.
+ */
 function reauthorize(partitions: readonly FetchPartition[], { topicError }: FetchOptions): void {
   if (topicError === null) return
   for (const partition of partitions) {
@@ -98,8 +100,8 @@ function reauthorize(partitions: readonly FetchPartition[], { topicError }: Fetc
 }
 
 /**
- * The order in which a throttled consumer's partitions are read. Sessions and librdkafka start each fetch with the next
- * partition, and at the quota every other fetch is withheld, so in their order the same ones would always get nothing.
+ * Randomizes the read order of a throttled consumer's partitions. Sessions and librdkafka rotate the order by one per
+ * fetch, and at the quota every second fetch is empty, so the same partitions would always starve.
  */
 function shuffle(partitions: readonly FetchPartition[], random: Random): FetchPartition[] {
   const order: FetchPartition[] = []
@@ -185,7 +187,10 @@ function currentLeaders(
   return leaders ?? NO_LEADERS
 }
 
-/** Versions up to 6 have no error for the whole response, so each partition has it as well. */
+/**
+ * Rejects a fetch that carries a replica id. Each partition repeats the error, because versions up to 6 have no
+ * top-level error.
+ */
 function rejectReplica(exchange: Exchange<FetchResponse>, request: FetchRequest): Uint8Array[] {
   const error = ErrorCode.CLUSTER_AUTHORIZATION_FAILED
   const topics = request.topics.map(({ topic, topicId, partitions }) => ({

@@ -38,10 +38,15 @@ const UNKNOWN = -1
 const DEBUGGING_REPLICA = -2
 
 /**
- * Finds offsets by timestamp, on the leader. The offset is -1, without an error, when no record is that new. Right
- * after an election the latest offset is not known yet: OFFSET_NOT_AVAILABLE, on which clients retry. The
- * timestamps -5 and -6 find nothing in a topic that is not tiered. A partition that is named twice gets INVALID_REQUEST.
- * Followers do not use this API, so any replica id but -2 means a consumer. Clients with an older franz-go, such as KMinion, leave it at 0.
+ * Looks up offsets by timestamp on the leader.
+ *
+ * - If no record is new enough, the offset is -1 and there is no error.
+ * - Right after an election, the latest offset is unknown. Clients retry on the OFFSET_NOT_AVAILABLE error.
+ * - The special timestamps -5 and -6 find nothing unless the topic is tiered.
+ * - A partition that is listed twice fails with INVALID_REQUEST.
+ *
+ * Followers do not use this API, so any replica id except -2 means a consumer. Clients built on an older franz-go, such
+ * as KMinion, send 0.
  */
 export function listOffsets(
   exchange: Exchange<ListOffsetsResponse>,
@@ -93,7 +98,7 @@ class PendingListOffsets {
     if (--this.incomplete === 0) this.exchange.respond({ throttleTimeMs: 0, topics })
   }
 
-  /** Clients treat an error that is unknown to their version as fatal. */
+  /** Replaces an error that the request's version does not define, because clients treat such errors as fatal. */
   private errorForVersion(error: number): number {
     return error === ErrorCode.OFFSET_NOT_AVAILABLE && this.exchange.version < OFFSET_NOT_AVAILABLE_SINCE
       ? ErrorCode.LEADER_NOT_AVAILABLE

@@ -29,10 +29,13 @@ const LISTENER_NOT_FOUND_SINCE = 6
 /** The first version whose requests have a field for topic ids, and the first in which they can be used. */
 const TOPIC_ID_FIELD_SINCE = 10
 const TOPIC_IDS_SINCE = 12
-/** A topic without its partitions is as much work as this many partitions. */
+/** The fixed cost of describing a topic, where describing one partition costs 1. */
 const TOPIC_WORK = 2
 
-/** What a client may see of the topics. It is applied to each topic, because a long response is encoded while it is built. */
+/**
+ * Filters topics by what the client may see. It works topic by topic, because a long response is encoded as it is
+ * built.
+ */
 interface Visibility {
   /** The topic as the client sees it; null if it is left out. */
   shown(topic: TopicResponse): TopicResponse | null
@@ -47,13 +50,13 @@ interface AuthorizedRequest extends MetadataRequest {
 const EVERYTHING: Visibility = { shown: (topic) => topic, denied: [] }
 
 /**
- * Describes the cluster to the clients of one listener, without fenced brokers and brokers that do not have this
- * listener. All partitions are included, also those without a leader, because clients choose the partition of a key by
- * their number. Asking for a topic that does not exist may create it; the client then retries. All topics are requested
- * by null, and in version 0 by an empty list.
+ * Describes the cluster to the clients of one listener, omitting fenced brokers and brokers that lack this listener.
+ * Leaderless partitions are included, because clients need the partition count to map keys to partitions. Requesting a
+ * missing topic may create it, and the client then retries. A null topic list, or an empty list in version 0, requests
+ * all topics.
  *
- * A long response is built over many turns. Each partition is then described as it was at some time between request and
- * response, and the list of brokers has all leaders.
+ * A long response is built over many event loop turns. Each partition is then described as of some time between request
+ * and response, and the broker list includes every leader that is named.
  */
 export function metadata(exchange: Exchange<MetadataResponse>, request: AuthorizedRequest, deps: HandlerDeps): void {
   const { version } = exchange
@@ -69,12 +72,15 @@ export function metadata(exchange: Exchange<MetadataResponse>, request: Authoriz
   else leaderResponses.respond(exchange, (leaders) => builder(leaders).build())
 }
 
-/** Null for all topics. */
+/** Returns the requested topics, or null if the request is for all topics. */
 function namedTopics({ topics }: MetadataRequest, version: number): readonly RequestedTopic[] | null {
   return version === 0 && topics?.length === 0 ? null : topics
 }
 
-/** In partitions. Infinite if all topics are requested and take more than one turn, so that they need not be counted. */
+/**
+ * Estimates the cost of the response, in partitions. For an all-topics request, it stops counting and returns Infinity
+ * once the cost exceeds one event loop turn.
+ */
 function estimateWork(image: ClusterImage, named: readonly RequestedTopic[] | null): number {
   let work = 0
   for (const one of named ?? image.topics.values()) {
@@ -179,7 +185,10 @@ class MetadataBuilder {
     return this.response(topics.asField(), brokers)
   }
 
-  /** Ends a step, and adds the brokers that can lead in the next one. Returns the work of that step so far. */
+  /**
+   * Yields to other work, and then adds the brokers that are now live, since later partitions may name them as leaders.
+   * Returns 0 to reset the caller's work counter.
+   */
   private *pause(brokers: Map<number, ClientEndpoint>): Generator<void, 0> {
     yield
     this.leaders = this.deps.leaderResponses.lookUp()
@@ -208,8 +217,8 @@ class MetadataBuilder {
   }
 
   /**
-   * Includes brokers that were fenced a moment ago. librdkafka forgets a broker as soon as it is not listed, and then
-   * ignores for a second that the same response moves the partitions of this broker to other leaders.
+   * Returns the broker list, including recently fenced brokers. If a broker disappears from the list, librdkafka
+   * ignores the new leaders of that broker's partitions for a second.
    */
   private brokers(live: ReadonlyMap<number, ClientEndpoint>): ClientEndpoint[] {
     const { broker, listener } = this.deps
@@ -222,7 +231,7 @@ class MetadataBuilder {
     return brokers
   }
 
-  /** Each requested topic once, or the response for one that does not exist. */
+  /** Yields each requested topic once, or an error response if the topic does not exist. */
   private *topics(): Generator<TopicImage | TopicResponse> {
     const named = namedTopics(this.request, this.exchange.version)
     if (named === null) yield* this.listedTopics()
@@ -236,8 +245,9 @@ class MetadataBuilder {
   }
 
   /**
-   * Other clients match their patterns against this list, even against internal topics. Millrace's client does not, and
-   * its tools need all topics to migrate or drain. The result is a copy, so a recreated topic is not listed twice.
+   * Returns the topics for an all-topics request. Unlisted topics are hidden from third-party clients, which would
+   * match subscription patterns even against internal topics. Millrace's tools see everything, which they need to
+   * migrate or drain. The result is a copy, so that a recreated topic is not listed twice.
    */
   private listedTopics(): readonly TopicImage[] {
     const all = Array.from(this.image.topics.values())
@@ -249,12 +259,12 @@ class MetadataBuilder {
     const name = requested.name ?? ''
     const error = this.unknownTopic(name)
     const isAwaited = error !== ErrorCode.LEADER_NOT_AVAILABLE && error !== ErrorCode.INVALID_TOPIC_EXCEPTION
-    // A producer that schedules records asks for the schedule, which is missing if its target is.
+    // A schedule topic is missing when its target topic is, so report the target as the missing topic.
     if (isAwaited) this.deps.traffic.missed(this.exchange, scheduleTarget(name) ?? name)
     return failedTopic(error, name)
   }
 
-  /** The error for a topic that does not exist, which is created if the client and the settings allow it. */
+  /** Returns the error for a missing topic, and has the topic created if the client and the settings allow it. */
   private unknownTopic(name: string): ErrorCode {
     if (topicNameProblem(name) !== null) return ErrorCode.INVALID_TOPIC_EXCEPTION
     const { topicCreation } = this.deps
@@ -296,7 +306,7 @@ class MetadataBuilder {
     }
   }
 
-  /** Clients treat an error that is unknown to their version as fatal. */
+  /** Replaces an error that the request's version does not define, because clients treat such errors as fatal. */
   private errorForVersion(error: ErrorCode): ErrorCode {
     return error === ErrorCode.LISTENER_NOT_FOUND && this.exchange.version < LISTENER_NOT_FOUND_SINCE
       ? ErrorCode.LEADER_NOT_AVAILABLE
@@ -318,8 +328,9 @@ class MetadataBuilder {
 }
 
 /**
- * A topic that the client may not describe looks the same whether it exists or not. It is left out where all topics are requested, and has no
- * name where it was requested by id. Automatic topic creation requires an additional permission.
+ * Does not reveal whether a topic exists to a client that may not describe it. Such a topic is omitted from an
+ * all-topics response, and has no name if it was requested by id. Automatic topic creation requires an additional
+ * permission.
  */
 export const metadataAccess: AccessRule<AuthorizedRequest, MetadataResponse> = ({ request, version, permissions }) => {
   const isAll = namedTopics(request, version) === null
@@ -328,7 +339,7 @@ export const metadataAccess: AccessRule<AuthorizedRequest, MetadataResponse> = (
     (one) => isById(one) || permissions.mayTopic(Operation.DESCRIBE, one.name ?? ''),
   )
   const denied = (named?.denied ?? []).map(({ name }) => deniedTopic(name, ZERO_UUID))
-  // In version 0 an empty list would be all topics.
+  // If every topic was denied, the remaining list is empty. Version 0 reads that as all topics, so hide the result.
   const hidesRest = !isAll && version === 0 && named?.allowed.length === 0
   const withOperations = (topic: TopicResponse): TopicResponse =>
     request.includeTopicAuthorizedOperations && topic.name !== null

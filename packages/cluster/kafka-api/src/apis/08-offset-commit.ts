@@ -17,11 +17,13 @@ const TOPIC_IDS_SINCE = 10
 type CommittedPartition = OffsetCommitRequest['topics'][number]['partitions'][number]
 
 /**
- * Commits offsets of a group; the response is sent once they are replicated. Each partition has its own error:
- * UNKNOWN_TOPIC_OR_PARTITION, or UNKNOWN_TOPIC_ID from version 10 on, when it does not exist, regardless of the group's state.
- * Because another broker may have created it a moment ago, this broker refreshes its metadata first. Later requests of
- * the connection wait for that, so that an older offset never replaces a newer one. An empty group id
- * is rejected with INVALID_GROUP_ID: Kafka accepts it, and then its own tools fail on that group.
+ * Commits a group's offsets, and responds once they are replicated.
+ *
+ * A missing partition fails with UNKNOWN_TOPIC_OR_PARTITION (UNKNOWN_TOPIC_ID from version 10), whatever the group's
+ * state. The broker first refreshes its metadata, in case the partition was just created. Later requests on the
+ * connection wait for the refresh, so that an older offset never replaces a newer one.
+ *
+ * An empty group id fails with INVALID_GROUP_ID. Kafka accepts it, but its own tools then fail on that group.
  */
 export function offsetCommit(
   exchange: Exchange<OffsetCommitResponse>,

@@ -24,13 +24,12 @@ const BATCHED_SINCE = 8
 const TOPIC_IDS_SINCE = 10
 
 /**
- * Returns committed offsets, and -1 where there is none. While the coordinator is loading it is an error and never -1,
- * because consumers would start at the beginning or end of the log. A group that does not exist has no offsets and no
- * error. All topics are requested by null.
+ * Returns committed offsets, or -1 where there is none. A loading coordinator returns an error instead of -1, which
+ * would make consumers reset their position. A missing group has no offsets and is not an error. A null topic list
+ * requests all topics.
  *
- * Another broker may have deleted a topic and created it again a moment ago. The client would then get the offset of the
- * old one, and skip the first records of the new one. So this broker refreshes its metadata first, unless the request
- * names ids that it knows.
+ * The broker refreshes its metadata first, unless the request uses topic ids that it knows. Otherwise, if a topic was
+ * just recreated, the client could get the old topic's offset and skip the new topic's first records.
  */
 export function offsetFetch(
   exchange: Exchange<OffsetFetchResponse>,
@@ -69,7 +68,10 @@ function requestedGroups({ groups, groupId, topics }: OffsetFetchRequest, versio
   return deduplicate([{ groupId, memberId: null, memberEpoch: -1, topics: withIds }])
 }
 
-/** Each group and each of its partitions once: the metadata of an offset is a thousand times larger than the number of its partition. */
+/**
+ * Removes duplicate groups and partitions. They could inflate the response, because an offset's metadata can be a
+ * thousand times larger than the partition number that requests it.
+ */
 function deduplicate(groups: readonly RequestedGroup[]): readonly RequestedGroup[] {
   return Array.from(Map.groupBy(groups, ({ groupId }) => groupId).values(), (entries) => {
     const requestsAll = entries.some(({ topics }) => topics === null)
@@ -91,10 +93,10 @@ class GroupOffsetFetch implements CoordinatorRequest<FetchResult, GroupResponse>
   private readonly image: ClusterImage
   private readonly key: TopicKey
   private readonly requireStable: boolean
-  /** The requested topics whose offsets an undelete may still bring back. */
+  /** The requested topics that are being undeleted, and whose offsets may not have been restored yet. */
   private readonly undeleting: readonly string[]
   private readonly member: { readonly memberId: string | null; readonly memberEpoch: number }
-  /** `foundName` is null for a topic that does not exist. Null instead of a list means all topics. */
+  /** The requested topics, or null for all topics. `foundName` is null for a topic that does not exist. */
   private readonly topics: readonly (RequestedTopic & { readonly foundName: string | null })[] | null
 
   constructor(
@@ -136,7 +138,10 @@ class GroupOffsetFetch implements CoordinatorRequest<FetchResult, GroupResponse>
     return { groupId, errorCode: error, topics: this.topics === null ? this.allTopics(topics) : this.inOrder(topics) }
   }
 
-  /** Java's consumers before 3.9 stop after COORDINATOR_NOT_AVAILABLE, and look for the coordinator again after NOT_COORDINATOR. */
+  /**
+   * Builds an error response. COORDINATOR_NOT_AVAILABLE is fatal to Java consumers before 3.9, so it becomes
+   * NOT_COORDINATOR, which makes them rediscover the coordinator.
+   */
   failed(error: ErrorCode): GroupResponse {
     const errorCode = error === ErrorCode.COORDINATOR_NOT_AVAILABLE ? ErrorCode.NOT_COORDINATOR : error
     const topics = (this.topics ?? []).map((topic) => failedTopic(topic, errorCode))
@@ -151,7 +156,7 @@ class GroupOffsetFetch implements CoordinatorRequest<FetchResult, GroupResponse>
     })
   }
 
-  /** The coordinator returns the existing topics in the order of the request. */
+  /** Pairs each requested topic with its result. The coordinator returns only existing topics, in request order. */
   private inOrder(fetched: FetchResult['topics']): TopicResponse[] {
     let at = 0
     return (this.topics ?? []).map((topic) => {
@@ -180,7 +185,7 @@ function failedTopic({ name, topicId, partitionIndexes }: RequestedTopic, errorC
   return { name, topicId, partitions: partitionIndexes.map((partitionIndex) => ({ partitionIndex, ...unknown })) }
 }
 
-/** A group with an error has no topics. */
+/** Builds a multi-group response, omitting the topics of groups that have an error. */
 function batchedResponse(responses: readonly GroupResponse[]): OffsetFetchResponse {
   const groups = responses.map((group) => (group.errorCode === ErrorCode.NONE ? group : { ...group, topics: [] }))
   return { throttleTimeMs: 0, topics: [], errorCode: ErrorCode.NONE, groups }
@@ -191,7 +196,7 @@ function singleGroupResponse({ errorCode, topics }: GroupResponse, version: numb
   return { throttleTimeMs: 0, topics: hasGroupError ? [] : topics, errorCode, groups: [] }
 }
 
-/** Denied groups and topics have their own errors. */
+/** Authorizes each group and topic separately, so that a denial fails only that entry. */
 export const offsetFetchAccess: AccessRule<OffsetFetchRequest, OffsetFetchResponse> = ({
   request,
   version,
@@ -251,7 +256,7 @@ class GroupAuthorization {
     return { groupId, errorCode, topics: (topics ?? []).map((topic) => failedTopic(topic, errorCode)) }
   }
 
-  /** Topics that the client did not name are left out if it may not describe them. */
+  /** Applies the authorization to a response. An all-topics response omits topics that the client may not describe. */
   complete(response: GroupResponse): GroupResponse {
     if (response.errorCode !== ErrorCode.NONE) return response
     const topics =
@@ -263,7 +268,7 @@ class GroupAuthorization {
   }
 }
 
-/** A topic id that does not exist gets its own error later. */
+/** Whether the client may describe the topic. An unknown topic id passes, and fails later with its own error. */
 function mayDescribe({ name, topicId }: RequestedTopic, permissions: Permissions, image: ClusterImage): boolean {
   const known = name === '' ? (image.topics.get(topicId)?.name ?? '') : name
   return known === '' || permissions.mayTopic(Operation.DESCRIBE, known)

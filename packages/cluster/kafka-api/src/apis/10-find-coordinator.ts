@@ -13,7 +13,7 @@ type Coordinator = FindCoordinatorResponse['coordinators'][number]
 const BATCHED_SINCE = 4
 const GROUP = 0
 const TRANSACTION = 1
-/** The fields for a single key in versions that have a list. */
+/** Placeholder values for the single-key fields, which batched versions do not use. */
 const NO_COORDINATOR = { nodeId: 0, host: '', port: 0, errorCode: ErrorCode.NONE, errorMessage: null }
 
 /**

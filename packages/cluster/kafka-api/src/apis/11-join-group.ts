@@ -25,8 +25,8 @@ export function joinGroup(exchange: Exchange<JoinGroupResponse>, request: JoinGr
   const join = { ...toJoinGroup(exchange, request), ...topicAccess(exchange, deps) }
   const coordinatorRequest = {
     groupId,
-    // A client that is rejected while the coordinator loads may send its heartbeats to the new coordinator and its
-    // commits to the old one (kafkajs).
+    // Wait for the coordinator to load. If rejected, kafkajs may send its heartbeats to the new coordinator and its
+    // commits to the old one.
     waitsForLoading: true,
     retainedBytes: protocolBytes(join.protocols),
     request: (reply: JoinGroup['reply']): JoinGroup => ({ ...join, reply }),
@@ -48,7 +48,7 @@ function toJoinGroup(exchange: Exchange<JoinGroupResponse>, request: JoinGroupRe
     sessionTimeoutMs,
     rebalanceTimeoutMs: version >= REBALANCE_TIMEOUT_SINCE ? request.rebalanceTimeoutMs : sessionTimeoutMs,
     protocolType,
-    // Copied, because the coordinator keeps the metadata of a member and must not keep the whole request with it.
+    // Copy the metadata, because the coordinator retains it and a view would pin the whole request buffer.
     protocols: protocols.map(({ name, metadata }) => ({ name, metadata: Uint8Array.from(metadata) })),
     reason,
     requireKnownMemberId: version >= KNOWN_MEMBER_ID_SINCE,
@@ -78,8 +78,10 @@ function failed(memberId: string, error: ErrorCode, version: number): JoinGroupR
 }
 
 /**
- * The response can come much later, so the group is authorized again for it. The leader gets the subscriptions of the others unchanged. It must know a topic
- * to report that it may not describe it, and to assign it once it may.
+ * Authorizes the group for the request, and again for the response, which can come much later.
+ *
+ * The leader receives the other members' subscriptions unfiltered. It needs the name of a denied topic to report the
+ * authorization failure, and to assign the topic once access is granted.
  */
 export const joinGroupAccess: AccessRule<JoinGroupRequest, JoinGroupResponse> = ({ request, version, permissions }) => {
   const denial = (): JoinGroupResponse | null =>

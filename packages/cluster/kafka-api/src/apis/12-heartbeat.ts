@@ -9,8 +9,8 @@ import { topicAccess } from '../groups/topic-access.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
 
 /**
- * Keeps a member of a classic group alive. REBALANCE_IN_PROGRESS makes it rejoin. While the coordinator loads, all
- * members are assumed to be alive and get no error, because clients do not expect that one here.
+ * Keeps a member of a classic group alive. REBALANCE_IN_PROGRESS tells it to rejoin. Heartbeats succeed while the
+ * coordinator is loading, because clients do not expect COORDINATOR_LOAD_IN_PROGRESS here.
  */
 export function heartbeat(
   exchange: Exchange<HeartbeatResponse>,

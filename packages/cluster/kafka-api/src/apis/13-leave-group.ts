@@ -8,8 +8,8 @@ import { callCoordinator } from '../groups/coordinator-requests.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
 
 /**
- * The first version in which several members can leave (KIP-345). Before it, the response has the error of the only
- * member.
+ * The first version in which several members can leave (KIP-345). Earlier versions report the single member's error at
+ * the top level.
  */
 const BATCHED_SINCE = 3
 
@@ -32,7 +32,7 @@ export function leaveGroup(
   callCoordinator(exchange, coordinatorRequest, deps)
 }
 
-/** A group that does not exist has none of the members; then each has this error, because tools look at the members. */
+/** If the group does not exist, reports UNKNOWN_MEMBER_ID for each member, because tools read the per-member errors. */
 function withMemberErrors(left: LeaveResult, leaving: LeaveGroup['members']): LeaveResult {
   if (left.error !== ErrorCode.UNKNOWN_MEMBER_ID) return left
   return { error: ErrorCode.NONE, members: leaving.map((member) => ({ ...member, error: left.error })) }

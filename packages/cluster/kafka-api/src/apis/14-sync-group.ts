@@ -17,9 +17,9 @@ const PROTOCOL_SINCE = 5
 const NO_ASSIGNMENT = new Uint8Array(0)
 
 /**
- * The leader of a classic group sends the assignments of all members; each member gets its own once they are committed.
- * While the coordinator loads, the generation is lost, and the members must rejoin: COORDINATOR_LOAD_IN_PROGRESS
- * would be fatal to Java's consumers here.
+ * The leader of a classic group sends all assignments, and each member receives its own once they are committed. While
+ * the coordinator is loading, members are told to rejoin: their generation is lost, and COORDINATOR_LOAD_IN_PROGRESS
+ * would be fatal to Java consumers here.
  */
 export function syncGroup(exchange: Exchange<SyncGroupResponse>, request: SyncGroupRequest, deps: HandlerDeps): void {
   const { groupId, protocolType, protocolName } = request
@@ -49,7 +49,7 @@ function toSyncGroup(request: SyncGroupRequest): Omit<SyncGroup, 'reply'> {
     generation: generationId,
     protocolType,
     protocolName,
-    // Copied, because the coordinator keeps the assignments and must not keep the whole request with them.
+    // Copy the assignments, because the coordinator retains them and a view would pin the whole request buffer.
     assignments: assignments.map((one) => ({ memberId: one.memberId, assignment: Uint8Array.from(one.assignment) })),
   }
 }
@@ -63,8 +63,10 @@ function failed(error: ErrorCode): SyncGroupResponse {
 }
 
 /**
- * The response can come much later, so the group is authorized again for it. A member gets an error instead of partitions of a topic that it may not describe,
- * unless it has sent them itself. If they were only left out, nobody would read them, or notice.
+ * Authorizes the group for the request, and again for the response, which can come much later.
+ *
+ * A member that is assigned a topic it may not describe receives an error, unless it sent that assignment itself.
+ * Silently dropping the partitions would leave them unread without anyone noticing.
  */
 export const syncGroupAccess: AccessRule<SyncGroupRequest, SyncGroupResponse> = ({ request, permissions }) => {
   const { groupId, memberId } = request

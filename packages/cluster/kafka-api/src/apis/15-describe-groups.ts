@@ -98,7 +98,10 @@ export const describeGroupsAccess: AccessRule<DescribeGroupsRequest, DescribeGro
   }
 }
 
-/** Topics are left out, and the group is not denied as a consumer group is, because Kafka's tools expect a response with DESCRIBE on the group alone. */
+/**
+ * Removes topics that the client may not describe from the members' data. Unlike ConsumerGroupDescribe, this does not
+ * deny the whole group, because Kafka's tools expect DESCRIBE on the group to be enough.
+ */
 function visibleMembers(
   { protocolType, members }: GroupResponse,
   isVisible: (topic: string) => boolean,

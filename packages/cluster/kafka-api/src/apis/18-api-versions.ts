@@ -10,9 +10,9 @@ const FEATURES_SINCE = 3
 const SOFTWARE_NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/
 
 /**
- * Lists the APIs and versions of the API table; clients choose what they use by it. A request in an unknown version
- * does not get here: it gets a response in version 0 (KIP-511). The epoch of the features is the index of the metadata,
- * which is the same on all brokers and only increases.
+ * Lists the supported APIs and versions from the API table. A request with an unknown version never reaches this
+ * handler, and receives a version 0 response (KIP-511). The features epoch is the metadata log index, which is the same
+ * on all brokers and only increases.
  */
 export function apiVersions(
   exchange: Exchange<ApiVersionsResponse>,
@@ -23,7 +23,7 @@ export function apiVersions(
   if (hasFeatures) exchange.connection.software = request.clientSoftwareName === CLIENT_SOFTWARE ? 'millrace' : 'other'
   const isValid = !hasFeatures || hasValidNames(request)
   const features = hasFeatures && isValid ? FEATURES : []
-  // Other clients have no use for an API that Kafka does not know, and their tools would print it as unknown.
+  // Advertise DebugNode only to Millrace's client. Other clients cannot use it, and would list it as unknown.
   const isOwnClient = exchange.connection.software === 'millrace'
   exchange.respond({
     errorCode: isValid ? ErrorCode.NONE : ErrorCode.INVALID_REQUEST,

@@ -13,9 +13,11 @@ type PartitionResponse = DeleteRecordsResponse['topics'][number]['partitions'][n
 const HIGH_WATERMARK = -1
 
 /**
- * Deletes the records below an offset, or below the high watermark (-1). The response waits until all replicas have
- * done so; after the timeout it is REQUEST_TIMED_OUT, and the deletion continues. `__consumer_offsets` is rejected, and so
- * are topics that are protected or only compacted, and mirror topics, whose log start offset follows their source.
+ * Deletes the records below an offset, where -1 means the high watermark. The response waits for all replicas. On a
+ * timeout it returns REQUEST_TIMED_OUT, but the deletion continues.
+ *
+ * It is rejected for `__consumer_offsets`, protected topics, compact-only topics, and mirror topics, whose log start
+ * offset follows their source.
  */
 export function deleteRecords(
   exchange: Exchange<DeleteRecordsResponse>,
@@ -93,7 +95,7 @@ class PendingDeleteRecords extends Deadline {
     this.countDown()
   }
 
-  /** The request is no longer waiting. */
+  /** Stops waiting for the replicas. */
   private stop(): void {
     this.cancel()
     for (const { partitions } of this.topics) for (const { waiting } of partitions) waiting?.cancel()

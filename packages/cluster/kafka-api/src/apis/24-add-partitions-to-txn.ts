@@ -11,8 +11,9 @@ import { callTransactionCoordinator, fencedError } from '../transactions/coordin
 const FENCED_SINCE = 2
 
 /**
- * Adds partitions to a transaction, before the client sends records there. If one of them does not exist, none is added. Clients use this up to version 3;
- * newer ones leave it to the leaders of the partitions, which ask the coordinator themselves.
+ * Adds partitions to a transaction before the client produces to them. If any partition does not exist, none is added.
+ * Clients use versions up to 3. Newer clients skip this request, and the partition leaders contact the coordinator
+ * instead.
  */
 export function addPartitionsToTxn(
   exchange: Exchange<AddPartitionsToTxnResponse>,
@@ -36,7 +37,7 @@ export function addPartitionsToTxn(
         exists(topic, partition) ? ErrorCode.OPERATION_NOT_ATTEMPTED : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
       ),
     )
-  // Such a topic accepts no marker, so the transaction could not complete. This error is retriable.
+  // A mirror topic accepts no markers, so the transaction could not complete. Fail with a retriable error.
   if (topics.some(({ name }) => isBeingCopied(image, name)))
     return exchange.respond(respondWith(() => ErrorCode.CONCURRENT_TRANSACTIONS))
   const partitions = topics.map(({ name, partitions: numbers }) => ({ topic: name, partitions: numbers }))

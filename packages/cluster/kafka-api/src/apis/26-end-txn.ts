@@ -13,8 +13,8 @@ const FENCED_SINCE = 2
 const BUMPS_EPOCH_SINCE = 5
 
 /**
- * Commits or aborts a transaction. The response comes once the decision is committed; its markers are written afterwards. Since version 5 it contains the epoch for
- * the next transaction, which a late request of this one can't touch.
+ * Commits or aborts a transaction. The response is sent once the decision is committed, and the markers are written
+ * afterwards. From version 5, it returns a new epoch, so that delayed requests cannot affect the next transaction.
  */
 export function endTxn(
   exchange: Exchange<EndTxnResponse>,

@@ -8,7 +8,7 @@ import type { HandlerDeps } from '../handler-deps.ts'
 
 type Marker = WriteTxnMarkersRequest['markers'][number]
 
-/** A tool sends one marker. */
+/** Limits how much of a request is logged. Admin tools normally send a single marker. */
 const MAX_LOGGED = 20
 
 /**

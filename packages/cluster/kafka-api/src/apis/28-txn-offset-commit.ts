@@ -27,7 +27,7 @@ export function txnOffsetCommit(
 ): void {
   const requested = requestedPartitions(exchange, request, deps)
   if (requested.allExist) return commit(exchange, { request, requested }, deps)
-  // As for OffsetCommit: the topic may have been created a moment ago.
+  // Refresh the metadata first, as OffsetCommit does, in case the topic was just created.
   withCurrentMetadata(exchange, deps, () =>
     commit(exchange, { request, requested: requestedPartitions(exchange, request, deps) }, deps),
   )
@@ -69,12 +69,12 @@ function commit(
   exchange.releaseRequest()
   const producer = { producerId, producerEpoch }
   const member = { memberId, groupInstanceId, generation: request.generationId }
-  // The coordinator of the transaction is asked first. Offsets that the client sends later must not overtake these.
+  // Hold later requests while the transaction coordinator is consulted, so that newer offsets cannot overtake these.
   const release = exchange.hold()
   const cancel = deps.broker.groups.submitInTransaction<OffsetCommitResponse>(
     {
       groupId,
-      // kafkajs does not retry this request.
+      // Wait for the coordinator to load, because kafkajs does not retry this request.
       waitsForLoading: true,
       request: (reply) => {
         release()
@@ -92,7 +92,7 @@ function commit(
   if (!exchange.finished) exchange.onDisconnect = cancel
 }
 
-/** Clients expect the errors of a group coordinator, not those of a partition leader. */
+/** Translates a partition leader's errors into the group coordinator errors that clients expect. */
 function errorForClient(error: ErrorCode, exchange: Exchange): ErrorCode {
   switch (error) {
     case ErrorCode.NOT_ENOUGH_REPLICAS:

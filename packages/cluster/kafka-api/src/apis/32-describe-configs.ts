@@ -38,7 +38,7 @@ import {
 import { ResourceType } from '../settings/resource-types.ts'
 
 type NamedResource = Pick<DescribeConfigsRequest['resources'][number], 'resourceType' | 'resourceName'>
-/** A resource with the requested settings; null means all. */
+/** A resource and its requested config keys. `keys` is null if all keys are requested. */
 interface Resource extends NamedResource {
   readonly keys: ReadonlySet<string> | null
 }
@@ -46,7 +46,7 @@ type ResourceResponse = DescribeConfigsResponse['results'][number]
 type Entry = ResourceResponse['configs'][number]
 type Synonym = Entry['synonyms'][number]
 
-/** Where a value comes from, as DescribeConfigs numbers it. */
+/** The config source codes of DescribeConfigs. */
 const Source = { TOPIC: 1, DYNAMIC_BROKER: 2, DYNAMIC_DEFAULT: 3, STATIC: 4, DEFAULT: 5, LOGGER: 6, GROUP: 8 } as const
 
 const TYPES: Readonly<Record<ConfigType, number>> = {
@@ -99,7 +99,10 @@ export function describeConfigs(
   describeAll()
 }
 
-/** Each resource once, with all requested keys: its description is a thousand times larger than its name in the request. */
+/**
+ * Merges duplicate resources and their keys. Duplicates could inflate the response, because a description is a thousand
+ * times larger than the name that requests it.
+ */
 function deduplicate({ resources }: DescribeConfigsRequest): readonly Resource[] {
   return Array.from(Map.groupBy(resources, (one) => `${one.resourceType}/${one.resourceName}`).values(), (entries) => {
     const { resourceType, resourceName } = entries[0] as NamedResource
@@ -109,8 +112,8 @@ function deduplicate({ resources }: DescribeConfigsRequest): readonly Resource[]
 }
 
 /**
- * How long a large response waits for memory while other clients do not read theirs. Clients wait 30 seconds for a response,
- * but do not retry a resource that has an error.
+ * How long a large response waits for memory held by other clients' unread responses. Waiting is better than failing,
+ * because clients wait 30 seconds but do not retry a failed resource.
  */
 const MEMORY_TIMEOUT_US = 20_000_000
 const RETRY_US = 500_000
@@ -127,7 +130,7 @@ function tooLargeResult(resource: NamedResource, { isReduced }: ResponseSize): R
 
 const TOO_LARGE = 'the response would be too large: request fewer resources at a time, or omit the documentation'
 
-/** Settings of one source. */
+/** The settings that come from one config source. */
 interface Layer {
   readonly source: number
   readonly values: Properties
@@ -246,7 +249,7 @@ class ConfigDescriber {
     return text === 'off' ? [] : [{ ...BALANCER_KEY, default: text }]
   }
 
-  /** The cluster-wide settings contain only what was set. */
+  /** Describes the cluster-wide broker defaults. Only keys that were explicitly set are listed. */
   private describeClusterDefaults(resource: Resource): ResourceResponse {
     const values = this.deps.broker.image.configs({ kind: 'broker', name: '' })
     const layers = [{ source: Source.DYNAMIC_DEFAULT, values }]
@@ -256,8 +259,8 @@ class ConfigDescriber {
   }
 
   /**
-   * Keys that were set although this version does not know them: those of plugins and newer versions. Their values may
-   * be secret.
+   * Describes keys that are set but unknown to this version, such as plugin keys or keys of newer versions. Their
+   * values may be secret.
    */
   private unknownKeys(resource: Resource, layers: readonly Layer[]): Entry[] {
     const names = new Set<string>()
@@ -269,7 +272,7 @@ class ConfigDescriber {
       .map((key) => this.entry(key, findSynonyms(key, layers)))
   }
 
-  /** `mergeLayers` leaves out stored values that are not valid, because they have no effect. */
+  /** Returns a broker's settings by source. `mergeLayers` omits invalid stored values, because they have no effect. */
   private brokerLayers(broker: string): readonly Layer[] {
     const { image, config } = this.deps.broker
     return [
@@ -296,7 +299,7 @@ class ConfigDescriber {
   }
 }
 
-/** The resource's own value, then the broker settings that supply it in their order, then the default. */
+/** Lists a key's synonyms in order of precedence: the resource's own value, the broker settings, then the default. */
 function withBrokerSynonyms(key: ConfigKey, own: Layer, layers: readonly Layer[]): readonly Synonym[] {
   const synonyms: Synonym[] = [...findSynonyms(key, [own])]
   for (const { name } of key.brokerKeys) synonyms.push(...findSynonyms({ name, type: key.type }, layers))
@@ -354,7 +357,10 @@ export const describeConfigsAccess: AccessRule<DescribeConfigsRequest, DescribeC
   }
 }
 
-/** The error if the client may not read or change the settings of a resource. Those of brokers belong to the cluster. */
+/**
+ * Returns an error if the client may not read or change a resource's settings. Broker settings are authorized against
+ * the cluster resource.
+ */
 export function configsError(
   { resourceType, resourceName }: NamedResource,
   operation: Operation,

@@ -6,8 +6,10 @@ import type { Exchange } from '../connections/exchange.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
 
 /**
- * Begins to move replicas between the log directories of this broker; a replica's current directory cancels its move. As in Kafka, a cordoned
- * directory is INVALID_REPLICA_ASSIGNMENT (KIP-1066), and a replica that is yet to arrive is REPLICA_NOT_AVAILABLE, but gets the directory then.
+ * Starts moving replicas between this broker's log directories. Naming a replica's current directory cancels its move.
+ *
+ * As in Kafka, a cordoned directory fails with INVALID_REPLICA_ASSIGNMENT (KIP-1066). A replica that is not on this
+ * broker yet fails with REPLICA_NOT_AVAILABLE, but is placed in the requested directory when it arrives.
  */
 export function alterReplicaLogDirs(
   exchange: Exchange<AlterReplicaLogDirsResponse>,

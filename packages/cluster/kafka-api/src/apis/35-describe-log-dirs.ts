@@ -16,8 +16,8 @@ type Filter = (replica: StoredReplica) => boolean
 const UNKNOWN_BYTES = -1
 
 /**
- * Describes the log directories of this broker and their replicas. All topics are requested by null. A failed directory
- * has its error and no topics. A replica that is moving is also listed in its target, as a future replica.
+ * Describes this broker's log directories and their replicas. A null topic list requests all topics. A failed directory
+ * reports an error and no topics. A moving replica is also listed in its target directory, as a future replica.
  */
 export function describeLogDirs(
   exchange: Exchange<DescribeLogDirsResponse>,

@@ -11,8 +11,8 @@ import type { HandlerDeps } from '../handler-deps.ts'
 type DeleteResult = Parameters<OffsetDelete['reply']>[0]
 
 /**
- * Deletes a group's offsets of topics that no member is subscribed to. A partition that does not exist gets
- * UNKNOWN_TOPIC_OR_PARTITION; an error of the group is the error of the response.
+ * Deletes a group's offsets for topics that no member subscribes to. A missing partition fails with
+ * UNKNOWN_TOPIC_OR_PARTITION. Group errors are returned at the top level.
  */
 export function offsetDelete(
   exchange: Exchange<OffsetDeleteResponse>,

@@ -40,7 +40,7 @@ function isNamed({ entityType, entityName }: QuotaEntityPart, name: string | nul
   return entityName === name || (entityType === IP && sameAddress(entityName ?? '', name ?? ''))
 }
 
-/** An unknown entity type may belong to a newer version of the protocol. */
+/** Chooses the error code for an invalid filter. An unknown entity type may come from a newer protocol version. */
 function filterError({ components }: DescribeClientQuotasRequest): ErrorCode {
   const hasUnknownType = components.some(({ entityType: type }) => type !== '' && !QUOTA_ENTITY_TYPES.includes(type))
   return hasUnknownType ? ErrorCode.UNSUPPORTED_VERSION : ErrorCode.INVALID_REQUEST

@@ -11,7 +11,10 @@ type UserResponse = DescribeUserScramCredentialsResponse['results'][number]
 
 const MECHANISMS: Readonly<Record<ScramMechanism, number>> = { 'SCRAM-SHA-256': 1, 'SCRAM-SHA-512': 2 }
 
-/** Lists the SCRAM mechanisms for which users have a credential, without anything secret. No names, or an empty list, mean all users. */
+/**
+ * Lists the SCRAM mechanisms for which users have credentials, without any secrets. A null or empty list means all
+ * users.
+ */
 export function describeUserScramCredentials(
   exchange: Exchange<DescribeUserScramCredentialsResponse>,
   { users }: DescribeUserScramCredentialsRequest,

@@ -12,8 +12,8 @@ const BROKERS = 1
 const CONTROLLERS = 2
 
 /**
- * Lists the brokers with their addresses on this listener, and from version 2 on fenced ones on request. Endpoint type
- * 2 is what tools send with `--bootstrap-controller`; it is rejected, because clients cannot connect to controllers.
+ * Lists the brokers with their addresses on this listener. From version 2, a request can also ask for fenced brokers.
+ * Endpoint type 2 (`--bootstrap-controller`) is rejected, because clients cannot connect to controllers.
  */
 export function describeCluster(
   exchange: Exchange<DescribeClusterResponse>,

@@ -22,7 +22,7 @@ export function describeProducers(
   { topics }: DescribeProducersRequest,
   deps: HandlerDeps,
 ): void {
-  // Each partition once: its description is much larger than its number in the request.
+  // Remove duplicate partitions, which would let a small request produce a huge response.
   const requested = new Map<string, Set<number>>()
   for (const { name, partitionIndexes } of topics) {
     const indexes = requested.get(name) ?? new Set()

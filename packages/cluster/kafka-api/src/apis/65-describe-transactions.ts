@@ -46,7 +46,7 @@ const UNKNOWN = {
   topics: [],
 }
 
-/** The topics of a transaction are only those that the client may describe. */
+/** Omits from each transaction the topics that the client may not describe. */
 export const describeTransactionsAccess: AccessRule<DescribeTransactionsRequest, DescribeTransactionsResponse> = ({
   request,
   permissions,

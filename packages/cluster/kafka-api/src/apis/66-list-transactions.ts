@@ -7,7 +7,7 @@ import type { Exchange } from '../connections/exchange.ts'
 import { forEachSliced } from '../connections/time-slicing.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
 
-/** The states that clients can filter by. Kafka knows two more, which no transaction has here. */
+/** The states that clients can filter by. They include two of Kafka's states that never occur in Millrace. */
 const STATES: ReadonlySet<string> = new Set([
   'Empty',
   'Ongoing',
@@ -53,13 +53,13 @@ export function listTransactions(
     },
     done: () => respond(ErrorCode.NONE, found),
   }
-  // With a pattern, each id can take a few milliseconds.
+  // Matching a pattern can take a few milliseconds per id, so yield to other clients in between.
   if (!all.some(({ transactionalId }) => isTooExpensive(transactionalId, pattern)))
     forEachSliced(exchange, work, broker.world)
   else respond(ErrorCode.INVALID_REGULAR_EXPRESSION, [])
 }
 
-/** Ids can have 10,000 characters, with which an expensive pattern takes seconds. */
+/** Whether matching this id would take too long. An expensive pattern takes seconds on a 10,000-character id. */
 function isTooExpensive({ length }: string, pattern: TopicPattern | null): boolean {
   return pattern !== null && length * pattern.stepsPerCharacter > MAX_STEPS
 }

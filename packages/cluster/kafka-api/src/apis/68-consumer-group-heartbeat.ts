@@ -11,8 +11,8 @@ import type { HandlerDeps } from '../handler-deps.ts'
 const CLIENT_MEMBER_ID_SINCE = 1
 
 /**
- * The only request of a consumer group member (KIP-848): it joins, stays alive, returns and receives partitions, and
- * leaves with it.
+ * Handles the single request with which a consumer group member joins, stays alive, receives and revokes partitions,
+ * and leaves (KIP-848).
  */
 export function consumerGroupHeartbeat(
   exchange: Exchange<ConsumerGroupHeartbeatResponse>,
@@ -32,7 +32,7 @@ export function consumerGroupHeartbeat(
   callCoordinator(exchange, coordinatorRequest, deps)
 }
 
-/** The messages are Kafka's. */
+/** Validates the request, using the same error messages as Kafka. */
 function validationError({ groupId, memberId }: ConsumerGroupHeartbeatRequest, version: number): string | null {
   if (groupId === '') return 'GroupId can not be empty.'
   return memberId === '' && version >= CLIENT_MEMBER_ID_SINCE ? 'MemberId can not be empty.' : null

@@ -10,8 +10,8 @@ import { GROUP_OPERATIONS } from '../access/permissions.ts'
 type GroupResponse = ConsumerGroupDescribeResponse['groups'][number]
 
 /**
- * Describes consumer groups (KIP-848) and their members. A classic group gets GROUP_ID_NOT_FOUND, on which tools use
- * DescribeGroups.
+ * Describes consumer groups (KIP-848) and their members. A classic group fails with GROUP_ID_NOT_FOUND, which makes
+ * tools fall back to DescribeGroups.
  */
 export function consumerGroupDescribe(
   exchange: Exchange<ConsumerGroupDescribeResponse>,

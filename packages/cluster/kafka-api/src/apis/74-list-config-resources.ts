@@ -10,7 +10,7 @@ import { ResourceType } from '../settings/resource-types.ts'
 type Resource = ListConfigResourcesResponse['configResources'][number]
 
 const ALL_TYPES: readonly number[] = Object.values(ResourceType)
-/** The first version that can name types. Version 0 asks for client metrics. */
+/** The first version that can filter by resource type. Version 0 always lists client metrics. */
 const TYPES_SINCE = 1
 
 /**

@@ -131,8 +131,8 @@ export const describeTopicPartitionsAccess: AccessRule<
 }
 
 /**
- * Named in the request, so that the others neither fill pages nor appear in a cursor. They are the topic of the cursor, a full page, and
- * the topic that follows it.
+ * Lists the topics that the client may describe, so that denied topics neither fill pages nor appear in a cursor. It
+ * returns enough for the cursor's topic, one full page and the next cursor.
  */
 function visibleTopics(
   { sortedTopics }: HandlerDeps,

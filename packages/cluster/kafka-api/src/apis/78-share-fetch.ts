@@ -13,7 +13,7 @@ import { Deadline } from '../timing-wheel.ts'
 const BATCH_OPTIMIZED = 0
 const RECORD_LIMIT = 1
 const NO_RECORDS = new Uint8Array(0)
-/** Java's share consumer treats any other fetch error of a partition as a bug, and throws. */
+/** The partition errors that Java's share consumer understands. It treats any other error as a bug, and throws. */
 const KNOWN_ERRORS: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.NONE,
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
@@ -49,7 +49,8 @@ export function shareFetch(
   const session = validationError(request) ?? deps.shareSessions.admit(exchange.connection, request)
   exchange.releaseRequest()
   if (!(session instanceof ShareSession)) return reject(exchange, session, { deps, maxWaitMs: request.maxWaitMs })
-  // Not in `startFetch`: acknowledgements count in the order of the requests, and also if the client has disconnected.
+  // Apply acknowledgements now and not in `startFetch`. They must take effect in request order, even if the client
+  // disconnects.
   const acknowledgements = new Acknowledgements(exchange, session, deps)
   acknowledgements.apply(request)
   for (const partition of acknowledgements.outcomes.keys()) session.startFetching(partition)
@@ -61,7 +62,7 @@ export function shareFetch(
   else acknowledgements.whenCommitted(() => exchange.respond(buildResponse(call, null)))
 }
 
-/** These checks come before the session is looked up, so that an invalid request leaves it as it is. */
+/** Validates the request before its session is looked up, so that an invalid request leaves the session unchanged. */
 function validationError(request: ShareFetchRequest): Failure | null {
   const { maxWaitMs, minBytes, maxBytes, maxRecords, shareAcquireMode: mode } = request
   if (request.shareSessionEpoch === OPENING_EPOCH && hasAcknowledgements(request.topics))
@@ -75,7 +76,10 @@ function validationError(request: ShareFetchRequest): Failure | null {
   return null
 }
 
-/** Clients that find the session cache full retry at once, so that response takes as long as an empty fetch. */
+/**
+ * Sends an error response. If the session cache is full, the response is delayed like an empty fetch, because clients
+ * would retry immediately.
+ */
 function reject(
   exchange: Exchange<ShareFetchResponse>,
   failure: Failure,
@@ -113,7 +117,7 @@ function acquire(call: Call, { maxWaitMs, maxBytes, maxRecords, shareAcquireMode
 function deliver(call: Call, fetch: PendingShareFetch): void {
   const { exchange, session, deps } = call
   if (exchange.finished) return
-  // Closing the session has released them.
+  // Closing the session released the acquired records, so do not deliver them.
   if (session.isClosed) fetch.giveBack()
   fetch.reauthorize()
   const { waitMs = 0, isSent = true } = exchange.usage?.fetched(fetch.bytes) ?? {}
@@ -133,7 +137,7 @@ function deliver(call: Call, fetch: PendingShareFetch): void {
   exchange.respond(buildResponse(call, fetch))
 }
 
-/** Has the partitions that the request names, and those with records or an error. */
+/** Builds a response with the partitions named in the request, plus any that have records or an error. */
 function buildResponse({ session, deps, acknowledgements }: Call, fetch: PendingShareFetch | null): ShareFetchResponse {
   const { outcomes } = acknowledgements
   const partitions = new Set([...outcomes.keys(), ...(fetch?.deliveries.keys() ?? []), ...(fetch?.errors.keys() ?? [])])

@@ -13,8 +13,9 @@ const CANNOT_OPEN: Failure = {
 }
 
 /**
- * Accepts, releases or rejects records that a member of a share group holds, or renews their locks (version 2). The response is sent when
- * that is committed. In a request that closes the session the acknowledgements count first, and the member's other records are released.
+ * Accepts, releases or rejects records held by a share group member, or renews their locks (version 2). The response is
+ * sent once the change is committed. A request that closes the session applies its acknowledgements first, and then
+ * releases the member's remaining records.
  */
 export function shareAcknowledge(
   exchange: Exchange<ShareAcknowledgeResponse>,

@@ -13,15 +13,15 @@ type GroupResponse = DescribeShareGroupOffsetsResponse['groups'][number]
 type TopicResponse = GroupResponse['topics'][number]
 type PartitionResponse = TopicResponse['partitions'][number]
 
-/** The response for a group as if it had no offsets, and the partitions that have some. */
+/** A group's response before its offsets are filled in, and the partitions that have delivery state. */
 interface Found {
   readonly group: GroupResponse
   readonly withState: readonly NamedPartitions[]
 }
 
 /**
- * The start offsets of share groups, and since version 1 their lag. As in OffsetFetch, a group, topic or partition that does not exist is no
- * error: its offsets are -1.
+ * Returns the start offsets of share groups and, from version 1, their lag. As in OffsetFetch, a missing group, topic
+ * or partition is not an error, and has the offset -1.
  */
 export function describeShareGroupOffsets(
   exchange: Exchange<DescribeShareGroupOffsetsResponse>,

@@ -9,8 +9,8 @@ import { RequestedPartitions } from '../groups/requested-partitions.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
 
 /**
- * Sets the start offsets of a share group that has no members, and forgets what was delivered after them. A group that does not exist is
- * created. A partition that does not exist gets UNKNOWN_TOPIC_OR_PARTITION; an error of the group is the error of the response.
+ * Sets the start offsets of an empty share group, discarding the delivery state above them. A missing group is created.
+ * A missing partition fails with UNKNOWN_TOPIC_OR_PARTITION. Group errors are returned at the top level.
  */
 export function alterShareGroupOffsets(
   exchange: Exchange<AlterShareGroupOffsetsResponse>,

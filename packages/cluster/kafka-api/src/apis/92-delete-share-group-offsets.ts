@@ -11,8 +11,8 @@ type DeleteResult = Parameters<DeleteShareOffsets['reply']>[0]
 type TopicResponse = DeleteShareGroupOffsetsResponse['responses'][number]
 
 /**
- * Deletes the delivery state that a share group without members has for topics. A topic that does not exist, or for which the group has no
- * state, gets UNKNOWN_TOPIC_OR_PARTITION; an error of the group is the error of the response.
+ * Deletes an empty share group's delivery state for the given topics. A topic that is missing or has no state fails
+ * with UNKNOWN_TOPIC_OR_PARTITION. Group errors are returned at the top level.
  */
 export function deleteShareGroupOffsets(
   exchange: Exchange<DeleteShareGroupOffsetsResponse>,

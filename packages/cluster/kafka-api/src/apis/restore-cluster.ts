@@ -22,7 +22,7 @@ import { restoredTopicChanges } from '../changes/topic-changes.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import type { Handler, HandlerDeps } from '../handler-deps.ts'
 
-/** What an operator needs to connect, to look at the nodes, and to run the restore again. */
+/** The APIs served during a restore, so that an operator can connect, inspect the nodes and rerun the restore. */
 const SERVED_DURING_RESTORE: ReadonlySet<number> = new Set(
   [
     ApiVersionsApi,
@@ -41,9 +41,11 @@ const SERVED_DURING_RESTORE: ReadonlySet<number> = new Set(
 const NO_RESULT = { fix: null, progress: '', report: new Uint8Array(0) }
 
 /**
- * ALTER on the cluster, as for changing ACLs, and DESCRIBE for the list. The copy of a topic also needs READ on its old name and CREATE on the new one.
- * An undelete needs the same, and a deletion only what DeleteTopics needs.
- * Anyone who knows the random ID of a restore may follow it, whatever the restored ACLs say.
+ * A restore requires ALTER on the cluster, like an ACL change, and listing requires DESCRIBE. Copying or undeleting a
+ * topic also requires READ on the old name and CREATE on the new name. Deleting a topic requires only what DeleteTopics
+ * does.
+ *
+ * Anyone who knows a restore's random ID may poll its progress, regardless of the restored ACLs.
  */
 export const restoreClusterAccess: AccessRule<RestoreClusterRequest, RestoreClusterResponse> = ({
   request: { restoreId, action, topic, newName },
@@ -85,8 +87,8 @@ export const restoreCluster: Handler<RestoreClusterRequest, RestoreClusterRespon
 }
 
 /**
- * Whether a restore keeps this request out. Its connection is then closed, which every client retries. Only the embedded client of the
- * latest attempt, which has the attempt as its client ID, may use a half-restored cluster.
+ * Whether a running restore blocks this request. If so, the connection is closed, which makes every client retry. Only
+ * the embedded client of the latest restore attempt, recognized by its client ID, may use a half-restored cluster.
  */
 export function waitsForRestore({ api, clientId }: Exchange, { broker, listener }: HandlerDeps): boolean {
   const attempt = broker.image.tierOwner === null ? null : restoreAttempt(broker.image)

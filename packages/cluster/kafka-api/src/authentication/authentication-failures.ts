@@ -17,7 +17,10 @@ const DETAILED = 5
 /** Addresses beyond this many are counted together, because an attacker may have any number of them. */
 const MAX_HOSTS = 1000
 const SHOWN_HOSTS = 5
-/** Above this many failures per second, an address slows down other clients: each needs a TLS handshake, which takes a millisecond of the main thread. */
+/**
+ * The failure rate above which an address is blocked. Each attempt's TLS handshake takes a millisecond on the main
+ * thread, which slows down other clients.
+ */
 const MAX_PER_SECOND = 50
 const BURST = { count: 1, lengthMs: 1000 }
 const MAX_NAME = 100
@@ -29,8 +32,8 @@ interface FailingHost {
 }
 
 /**
- * The audit log of authentication failures. It logs the first few of every ten seconds and one summary of the others. It also tracks which addresses fail so often
- * that their new connections are closed.
+ * Logs authentication failures: the first few in each ten-second interval, then a summary of the rest. It also tracks
+ * addresses that fail so often that their new connections are closed.
  */
 export class AuthenticationFailures {
   private readonly world: World

@@ -36,7 +36,7 @@ export class Authenticator {
     return new ScramExchange(mechanism, this.scram, this.world.random)
   }
 
-  /** Whether this is the password of a user of PLAIN or SCRAM. */
+  /** Checks a password against the PLAIN and SCRAM users. */
   async checkPassword(user: string, password: string): Promise<boolean> {
     const { mechanisms } = this.settings
     let isValid = mechanisms.includes('PLAIN') && this.plain.check(user, password)

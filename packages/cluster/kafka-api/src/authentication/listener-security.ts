@@ -5,9 +5,9 @@ import { AuthenticationFailures } from './authentication-failures.ts'
 
 /** How a listener secures its connections and authenticates its clients. */
 export interface ListenerSecurity {
-  /** Accepts only connections with TLS if the listener uses it. */
+  /** The transport to listen on. On a TLS listener, it accepts only TLS connections. */
   readonly streams: Pick<ByteStreams, 'listen'>
-  /** Null if clients do not authenticate with SASL. Their principal then comes from their certificate. */
+  /** The SASL authenticator, or null if the listener has no SASL and principals come from client certificates. */
   readonly authenticator: Authenticator | null
   readonly certificates: PrincipalMapping
   readonly authenticationFailures: AuthenticationFailures

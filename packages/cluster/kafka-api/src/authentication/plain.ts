@@ -3,7 +3,7 @@ import { NO_AUTH_BYTES, refused, type SaslExchange, type SaslStep } from './sasl
 
 /** The users of PLAIN, whose passwords are in the settings of the node. */
 export class PlainUsers {
-  /** Passwords are compared by their keyed hashes, which takes the same time for all of them. */
+  /** A random key for hashing passwords. Comparing the hashes takes constant time. */
   private readonly key = randomBytes(32)
   private readonly hashes: ReadonlyMap<string, Buffer>
   private readonly dummyHash = randomBytes(32)

@@ -12,15 +12,15 @@ export type SaslStep =
 
 export interface Refused {
   readonly kind: 'refused'
-  /** The name that the client gave, as far as it is known. */
+  /** The user name that the client supplied, if known. */
   readonly user: string
-  /** For the log. The client learns only that authentication failed. */
+  /** The reason to log. The client is told only that authentication failed. */
   readonly reason: string
 }
 
 /** One authentication attempt with a SASL mechanism. */
 export interface SaslExchange {
-  /** Handles the client's next message. Later messages must wait for a promise. */
+  /** Handles the client's next message. If it returns a promise, later messages must wait until that settles. */
   step(message: Uint8Array): SaslStep | Promise<SaslStep>
 }
 

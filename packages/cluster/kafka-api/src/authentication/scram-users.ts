@@ -7,7 +7,7 @@ import type { SaslSettings } from './settings.ts'
 const DIGESTS = { 'SCRAM-SHA-256': 'sha256', 'SCRAM-SHA-512': 'sha512' } as const
 const derive = promisify(pbkdf2)
 
-/** A credential, and whether there is a user for it. */
+/** A credential, and whether it belongs to a real user or is a fake for an unknown name. */
 export interface FoundCredential {
   readonly credential: ScramCredential
   readonly exists: boolean
@@ -16,13 +16,15 @@ export interface FoundCredential {
 /** The parameters of a credential that an unauthenticated client can observe, apart from the random bytes. */
 interface CredentialParameters {
   readonly iterations: number
-  /** The length of the salt; 'text' for one that Kafka's tools made. */
+  /** The salt length, or 'text' for a salt in the format that Kafka's tools generate. */
   readonly salt: number | 'text'
 }
 
 /** The parameters of the credentials that our CLI and client create. */
 const DEFAULT_PARAMETERS: CredentialParameters = { iterations: 4096, salt: 32 }
-/** Only this many users are sampled, so that authentication does not take longer in a cluster with more of them. */
+/**
+ * The number of users sampled for credential parameters. It keeps authentication time independent of the user count.
+ */
 const SAMPLED_USERS = 100
 
 /**
@@ -33,7 +35,7 @@ export class ScramUsers {
   private readonly first: SaslSettings['firstUsers']
   private readonly cluster: () => ClusterImage
   private readonly firstCredentials = new Map<ScramMechanism, ScramCredential>()
-  /** Used until the node has read the cluster's secret. */
+  /** A random fallback secret, used until the node has read the cluster's secret. */
   private readonly ownSecret = randomBytes(16).toString('hex')
 
   constructor(first: SaslSettings['firstUsers'], cluster: () => ClusterImage) {
@@ -54,7 +56,7 @@ export class ScramUsers {
     return { credential: fake, exists: false }
   }
 
-  /** Whether this is the password of the user, for clients that send it instead of a proof. */
+  /** Verifies a user's plaintext password, for clients that send the password instead of a SCRAM proof. */
   async check(user: string, password: string, mechanism: ScramMechanism): Promise<boolean> {
     const { credential, exists } = this.find(user, mechanism)
     const digest = DIGESTS[mechanism]
@@ -69,12 +71,13 @@ export class ScramUsers {
     return { salt, storedKey: key, serverKey: key, iterations }
   }
 
-  /** The salt and the iterations of a name without a stored credential. */
+  /** Derives the salt and iteration count for a user name that has no stored credential. */
   private deriveChallenge(user: string, mechanism: ScramMechanism): Pick<ScramCredential, 'salt' | 'iterations'> {
     const secret = loginSecret(this.cluster()) ?? this.ownSecret
     const keyed = (purpose: string): Buffer =>
       createHmac('sha512', secret).update(`${mechanism}/${purpose}/${user}`).digest()
-    // The parameters with the highest hash, so that most names keep theirs when users with other parameters are added or removed.
+    // Pick the parameters by rendezvous hashing, so that most names keep the same parameters when users are added or
+    // removed.
     const ranked = this.distinctParameters(mechanism).map((parameters) => ({
       parameters,
       rank: keyed(`${parameters.iterations} ${parameters.salt}`),
@@ -101,7 +104,7 @@ export class ScramUsers {
     return distinct.size === 0 ? [DEFAULT_PARAMETERS] : [...distinct.values()]
   }
 
-  /** Computed during authentication, because the salt depends on the metadata. */
+  /** Returns the bootstrap user's credential. It is computed on demand, because the salt depends on the metadata. */
   private firstUser(mechanism: ScramMechanism): ScramCredential | null {
     const user = this.first.get(mechanism)
     if (user === undefined) return null
@@ -126,7 +129,7 @@ function credentialParameters({ iterations, salt }: ScramCredential): Credential
   return { iterations, salt: isText ? 'text' : salt.length }
 }
 
-/** As Kafka's tools make a salt: a number of 130 bits, written with the digits 0 to z. */
+/** Formats a salt as Kafka's tools do: a 130-bit number in base 36. */
 function textSalt(bytes: Buffer): Buffer {
   const number = BigInt(`0x${bytes.toString('hex')}`) & ((1n << 130n) - 1n)
   return Buffer.from(number.toString(36))

@@ -12,7 +12,7 @@ interface ClientFirst extends FoundCredential {
   readonly user: string
   /** The nonces that are accepted in the client's final message. */
   readonly nonces: readonly string[]
-  /** What the proof must cover, up to the client's final message. */
+  /** The messages exchanged before the client's final message, which the proof must cover. */
   readonly transcript: string
   /** The GS2 header of the first message in base64, which the final message repeats. */
   readonly channel: string
@@ -52,8 +52,8 @@ export class ScramExchange implements SaslExchange {
     const both = nonce + this.newNonce()
     const reply = `r=${both},s=${Buffer.from(salt).toString('base64')},i=${iterations}`
     const channel = Buffer.from(header).toString('base64')
-    // librdkafka before 2.6.1, which many systems still have, prepends its own nonce again. Kafka 3 accepts this, too. The proof covers the
-    // node's part in any case, because it is in the transcript.
+    // librdkafka before 2.6.1, still in wide use, prepends its own nonce a second time. Accept that, as Kafka 3 does.
+    // It is safe because the proof covers the server nonce through the transcript.
     const nonces = [both, nonce + both]
     this.clientFirst = { ...found, user, nonces, transcript: `${bare},${reply}`, channel }
     return { kind: 'challenge', reply: Buffer.from(reply) }

@@ -18,11 +18,11 @@ export type VerifyToken = (token: string, log?: Logger) => Promise<TokenUser>
 export interface SaslSettings {
   readonly listener: string
   readonly mechanisms: readonly Mechanism[]
-  /** The passwords of the users of PLAIN. */
+  /** The password of each PLAIN user. */
   readonly plainUsers: ReadonlyMap<string, string>
   /** One bootstrap user per mechanism, who can authenticate without a credential in the metadata log and then create the other users. */
   readonly firstUsers: ReadonlyMap<ScramMechanism, { readonly name: string; readonly password: string }>
-  /** Null without OAUTHBEARER. */
+  /** The token verifier, or null if OAUTHBEARER is not enabled. */
   readonly verifyToken: VerifyToken | null
   /** The lifetime of an authenticated session; 0 means no limit. */
   readonly sessionMs: ReadonlyMap<Mechanism, number>

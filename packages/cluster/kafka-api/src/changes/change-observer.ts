@@ -62,7 +62,7 @@ function entryFor<Request, Response>(
   return [api.key, describe]
 }
 
-/** How the changes of each administrative request are found. */
+/** For each administrative API, the function that determines what a request has changed. */
 const DESCRIBED: ReadonlyMap<number, Describe<never, never>> = new Map([
   entryFor(CreateTopicsApi, createTopicsChanges),
   entryFor(DeleteTopicsApi, deleteTopicsChanges),
@@ -89,9 +89,12 @@ const DESCRIBED: ReadonlyMap<number, Describe<never, never>> = new Map([
   entryFor(WriteTxnMarkersApi, markerChanges),
 ])
 
-/** Brokers do not know the voters, so only a response shows what has changed. */
+/** The APIs that change voters. Brokers do not know the voters, so only the response shows what has changed. */
 const NOT_IN_METADATA: ReadonlySet<number> = new Set([AddRaftVoterApi.key, RemoveRaftVoterApi.key])
-/** Each takes up to a second. A controller is usually elected in a few. */
+/**
+ * How often to try a metadata refresh. Each attempt takes up to a second, and a controller election takes a few
+ * seconds.
+ */
 const REFRESH_ATTEMPTS = 30
 
 type Sender = Pick<Exchange, 'connection' | 'clientId' | 'api'>
@@ -101,7 +104,7 @@ export class ChangeObserver {
   private readonly broker: BrokerContext
   private readonly changed: (record: ChangeRecord) => void
   private readonly metadata: MetadataRefresh
-  /** The size of the requests in `observeLate`. */
+  /** The total size of the requests that `observeLate` is holding. */
   private lateBytes = 0
 
   constructor(broker: BrokerContext, changed: (record: ChangeRecord) => void) {
@@ -110,7 +113,7 @@ export class ChangeObserver {
     this.metadata = new MetadataRefresh(broker)
   }
 
-  /** Call it before the request is served. `request` is its allowed part. */
+  /** Starts observing a request, and must be called before it is served. `request` is the authorized part. */
   observe(exchange: Exchange, request: unknown): void {
     const describe = DESCRIBED.get(exchange.api.key)
     if (describe === undefined || (request as { readonly validateOnly?: boolean }).validateOnly === true) return
@@ -123,8 +126,8 @@ export class ChangeObserver {
   }
 
   /**
-   * The controller did not respond within the timeout, which the client chooses, but may have applied the request. `success` is the response if it has. It is
-   * compared with the metadata once this node has caught up with the controller.
+   * Observes a request that timed out but that the controller may still have applied. `success` builds the response for
+   * that case, which is checked against the metadata once this node has caught up with the controller.
    */
   observeLate(exchange: Exchange, success: () => unknown): void {
     const { onResponse, api, chargedBytes } = exchange
@@ -142,7 +145,7 @@ export class ChangeObserver {
     })
   }
 
-  /** If no controller responds, the metadata is used as it is after the last attempt. */
+  /** Calls `done` once the metadata is current, or after the last attempt if no controller responds. */
   private whenCurrent(done: () => void, attempts = REFRESH_ATTEMPTS): void {
     this.metadata.refresh((isCurrent) => {
       if (isCurrent || attempts <= 1) done()
@@ -150,7 +153,7 @@ export class ChangeObserver {
     })
   }
 
-  /** The sender of this request has made these changes. */
+  /** Reports changes, attributing them to the sender of the request. */
   report({ connection, clientId, api }: Sender, changes: readonly Change[]): void {
     if (changes.length === 0) return
     const { principal, host } = connection.caller
@@ -165,7 +168,7 @@ export class ChangeObserver {
     })
   }
 
-  /** The request itself must not fail because of an error here. */
+  /** Runs `find` and returns null if it throws, because a failure to observe a request must not fail the request. */
   private tryOrNull<T>({ api }: Exchange, find: () => T): T | null {
     try {
       return find()

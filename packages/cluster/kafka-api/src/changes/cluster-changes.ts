@@ -16,7 +16,7 @@ type Resource = Pick<AlterConfigsRequest['resources'][number], 'resourceType' | 
 
 const KINDS: Readonly<Record<number, ConfigResource['kind']>> = { 2: 'topic', 4: 'broker', 32: 'group' }
 
-/** For AlterConfigs and IncrementalAlterConfigs. */
+/** Finds the changes made by AlterConfigs and IncrementalAlterConfigs. */
 export const configChanges: Describe<{ readonly resources: readonly Resource[] }, AlterConfigsResponse> = (
   { resources },
   { image },
@@ -37,7 +37,10 @@ export const configChanges: Describe<{ readonly resources: readonly Resource[] }
     })
 }
 
-/** A setting that this release does not know may be secret, unless it is one of a topic or group, which never are. */
+/**
+ * Hides the values of a password setting, or of a setting whose name suggests a secret, since this release may not know
+ * it. Topic and group settings are never secret.
+ */
 function redactSecret(change: SettingChange): SettingChange {
   return isSecret(change.name) ? { name: change.name, from: null, to: null, isHidden: true } : change
 }
@@ -64,7 +67,7 @@ interface OnlyError {
   readonly errorCode: number
 }
 
-/** A change of the controllers, which only the response confirms. */
+/** Describes the addition or removal of a voter, which only the response can confirm. */
 function voterChanges(
   action: 'create' | 'delete',
 ): Describe<Pick<AddRaftVoterRequest & RemoveRaftVoterRequest, 'voterId'>, OnlyError> {

@@ -62,8 +62,8 @@ function committedOffsets({ groups }: BrokerContext, groupId: string, topics: re
 }
 
 /**
- * Tools reset offsets with OffsetCommit. A commit is a reset if it names no member although the group has had members, or if it moves an offset
- * backwards: consumers without group membership only move forward.
+ * Reports offset resets, which tools perform with OffsetCommit. A commit without a member counts as a reset if the
+ * group has had members, or if it moves an offset backwards. Standalone consumers only move forward.
  */
 export const offsetCommitChanges: Describe<OffsetCommitRequest, OffsetCommitResponse> = (request, broker) => {
   const { groupId: name, memberId, generationIdOrMemberEpoch: generation } = request
@@ -92,14 +92,17 @@ export const offsetCommitChanges: Describe<OffsetCommitRequest, OffsetCommitResp
   }
 }
 
-/** Offsets mirrored from another cluster arrive every few seconds, and never replace one that was committed here. */
+/**
+ * Whether a commit holds only mirrored offsets. These are not reported, because they arrive every few seconds and never
+ * replace a locally committed offset.
+ */
 function isMirrored({ topics }: OffsetCommitRequest): boolean {
   return topics.every(({ partitions }) => partitions.every((one) => isMirroredEpoch(one.committedLeaderEpoch)))
 }
 
 type CommittedTopic = OffsetCommitRequest['topics'][number]
 
-/** Requests name topics by name or by id. */
+/** Returns the name of a topic that a request identifies by name or by id. */
 function resolveName({ name, topicId }: Pick<CommittedTopic, 'name' | 'topicId'>, { image }: BrokerContext): string {
   return name === '' ? (image.topics.get(topicId)?.name ?? '') : name
 }
@@ -146,7 +149,7 @@ export const deleteShareOffsetsChanges: Describe<DeleteShareGroupOffsetsRequest,
     return partitions.length === 0 ? [] : [{ type: 'group', name, action: 'delete-offsets', partitions }]
   }
 
-/** Brokers write markers over their own connections, so these are transactions that an operator aborts or commits. */
+/** Reports transactions that an operator aborts or commits. Brokers send their own markers over other connections. */
 export const markerChanges: Describe<WriteTxnMarkersRequest, WriteTxnMarkersResponse> =
   ({ markers }) =>
   (response) =>

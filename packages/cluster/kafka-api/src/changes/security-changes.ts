@@ -42,7 +42,7 @@ export const deleteAclsChanges: Describe<DeleteAclsRequest, DeleteAclsResponse> 
     const named = results.flatMap(({ matchingAcls }) =>
       filterSuccessful(matchingAcls).map((one) => decodeAcl({ ...one, resourcePatternType: one.patternType })),
     )
-    // If the response was lost, the deleted ACLs are unknown.
+    // If the controller's response was lost, no deleted ACLs are listed, so derive them from the metadata.
     const isNamed = named.length > 0 || results.length === 0
     return (isNamed ? named : deletedBy(filters, before, image.acls)).map((acl) => aclChange(acl, 'delete'))
   }
@@ -53,7 +53,7 @@ function deletedBy(filters: DeleteAclsRequest['filters'], before: readonly Acl[]
   return before.filter((acl) => !now.has(acl) && wanted.some((filter) => matchesFilter(acl, filter)))
 }
 
-/** The controller rejects an ACL with unknown codes. */
+/** Whether the ACL exists. Returns false for an ACL with unknown codes, which the controller rejects. */
 function hasAcl(acls: { has(acl: Acl): boolean }, numbered: Parameters<typeof decodeAcl>[0]): boolean {
   try {
     return acls.has(decodeAcl(numbered))
@@ -83,7 +83,7 @@ function enumName(numbers: Readonly<Record<string, number>>, number: number): st
 export const quotaChanges: Describe<AlterClientQuotasRequest, AlterClientQuotasResponse> = ({ entries }, { image }) => {
   const readLimits = (entity: readonly QuotaEntityPart[]): ReadonlyMap<string, string> => {
     const given = toQuotaEntity(entity)
-    // The controller stores a new address in this notation.
+    // The controller stores new IP addresses in canonical form, so look up that form too.
     const plain = typeof given.ip === 'string' ? { ip: canonicalAddress(given.ip) } : given
     const limits = (image.quotas.get(quotaKey(given)) ?? image.quotas.get(quotaKey(plain)))?.limits ?? []
     return new Map(Array.from(limits, ([name, value]) => [name, String(value)]))
@@ -101,7 +101,7 @@ export const quotaChanges: Describe<AlterClientQuotasRequest, AlterClientQuotasR
 
 type Credentials = ReadonlyMap<string, ScramCredential>
 
-/** Only the mechanisms are reported, and not the passwords. */
+/** Reports changed SCRAM credentials by mechanism, never including passwords. */
 export const userChanges: Describe<AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse> = (
   { deletions, upsertions },
   { image },
@@ -121,7 +121,7 @@ export const userChanges: Describe<AlterUserScramCredentialsRequest, AlterUserSc
     })
 }
 
-/** A retried request has the same salt, too. */
+/** Compares salt and stored key. A retried request repeats the same salt, so it does not count as a change. */
 function isSame(one: ScramCredential | undefined, other: ScramCredential | undefined): boolean {
   if (one === undefined || other === undefined) return one === other
   return Buffer.compare(one.salt, other.salt) === 0 && Buffer.compare(one.storedKey, other.storedKey) === 0

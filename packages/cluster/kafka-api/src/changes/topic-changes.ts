@@ -22,7 +22,7 @@ import { type Change, type Describe, diffSettings, type PartitionChange } from '
 
 type Topics = ReadonlyMap<string, TopicImage | null>
 
-/** The current topics. The image never modifies a topic object. */
+/** Takes a snapshot of the named topics. No copy is needed, because topic objects are immutable. */
 function currentTopics({ image }: BrokerContext, names: Iterable<string>): Topics {
   return new Map(Array.from(names, (name) => [name, image.topicByName(name)]))
 }
@@ -47,7 +47,7 @@ export const createTopicsChanges: Describe<Pick<CreateTopicsRequest, 'topics'>, 
     })
 }
 
-/** The creation of a topic from a restore point, with its origin, or its deletion after one. */
+/** Describes the creation of a topic from a restore point, or a topic deletion that followed a restore point. */
 export function restoredTopicChanges(
   { image }: BrokerContext,
   request: RestoreClusterRequest,
@@ -96,18 +96,18 @@ export const createPartitionsChanges: Describe<CreatePartitionsRequest, CreatePa
     })
 }
 
-/** Where a partition will be when its reassignment has completed. */
+/** The replicas that a partition will have when its reassignment completes. */
 function targetReplicas({ replicas, removingReplicas }: PartitionImage): readonly number[] {
   return replicas.filter((id) => !removingReplicas.includes(id))
 }
 
 interface Moved {
   readonly action: Change['action']
-  /** What the request changes about a partition. */
+  /** Extracts the partition property that the request changes. */
   readonly of: (partition: PartitionImage) => number | readonly number[]
 }
 
-/** The partitions for which this value has changed. */
+/** Returns the partitions whose observed property has changed. */
 function movedPartitions(
   { image }: BrokerContext,
   before: Topics,
@@ -150,7 +150,7 @@ export const electionChanges: Describe<ElectLeadersRequest, ElectLeadersResponse
   const before = currentTopics(broker, all)
   const moved = movedPartitions(broker, before, { action: 'elect', of: ({ leader }) => leader })
   return ({ replicaElectionResults: results }) => {
-    // After a late response, it is unknown which of all partitions changed their leader.
+    // If an election for all partitions timed out, the response lists none, so compare every partition.
     if (topicPartitions === null && results.length === 0)
       return Array.from(before, ([name, topic]) => moved(name, [...(topic?.partitions.keys() ?? [])])).flat()
     return results.flatMap(({ topic, partitionResult }) =>
@@ -162,7 +162,10 @@ export const electionChanges: Describe<ElectLeadersRequest, ElectLeadersResponse
   }
 }
 
-/** Stream applications delete what they have read of their own topics, every few seconds. That would hide what operators change. */
+/**
+ * Record deletions in repartition topics are not reported. Stream applications issue them every few seconds, which
+ * would drown out changes made by operators.
+ */
 const CLEARED_BY_PROGRAMS = /-repartition$/
 
 export const deleteRecordsChanges: Describe<DeleteRecordsRequest, DeleteRecordsResponse> = ({ topics }, broker) => {

@@ -1,18 +1,18 @@
 import type { Uuid } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
 
-/** A changed setting. Null: it is not set. */
+/** A changed setting. A null value means that the setting is not set. */
 export interface SettingChange {
   readonly name: string
   readonly from: string | null
   readonly to: string | null
-  /** The values are secret, and left out. */
+  /** Set if the values are omitted because they are secret. */
   readonly isHidden?: true
 }
 
 /** What happened to a partition, with its state before and after. */
 export interface PartitionChange {
-  /** Missing if the change is about the topic itself. */
+  /** The partition's topic. Omitted if the enclosing change is already about that topic. */
   readonly topic?: string
   readonly partition: number
   readonly from?: number | string | readonly number[] | null
@@ -35,7 +35,7 @@ export interface Change {
     | 'transaction'
     | 'schema'
   readonly name: string
-  /** Distinguishes topics with the same name. */
+  /** The topic id, which distinguishes topics with the same name. */
   readonly id?: Uuid
   readonly action:
     | 'create'
@@ -53,13 +53,13 @@ export interface Change {
   readonly partitions?: readonly PartitionChange[]
 }
 
-/** Who changed something, and what. */
+/** An audit record of who made which changes. */
 export interface ChangeRecord {
-  /** In ISO 8601. */
+  /** The time of the change, in ISO 8601 format. */
   readonly time: string
   /** The node that received the request. */
   readonly node: number
-  /** Null if the user did not authenticate. */
+  /** The user name, or null if the client did not authenticate. */
   readonly user: string | null
   readonly host: string
   readonly clientId: string | null
@@ -68,8 +68,8 @@ export interface ChangeRecord {
 }
 
 /**
- * Captures the state before a request. The function that it returns is called with the response, when this node knows the state after it, and returns what has
- * changed. So neither a rejected request nor a duplicate has changes.
+ * Captures the state before a request, and returns a function that lists the differences. That function is called with
+ * the response, once this node has the new state. Rejected and duplicate requests therefore report no changes.
  */
 export type Describe<Request, Response> = (
   request: Request,
@@ -83,7 +83,7 @@ type Settings = ReadonlyMap<string, string>
 
 const NONE: Settings = new Map()
 
-/** The settings that differ. A missing map has none. */
+/** Returns the settings that differ. A missing map counts as empty. */
 export function diffSettings(before: Settings = NONE, after: Settings = NONE): SettingChange[] {
   const names = [...new Set([...before.keys(), ...after.keys()])]
   return names
@@ -91,7 +91,7 @@ export function diffSettings(before: Settings = NONE, after: Settings = NONE): S
     .filter(({ from, to }) => from !== to)
 }
 
-/** Whether something with settings was created, deleted or altered. */
+/** Classifies a change as a creation, deletion or alteration, from the settings before and after. */
 export function classifyChange(
   before: Settings | undefined,
   after: Settings | undefined,

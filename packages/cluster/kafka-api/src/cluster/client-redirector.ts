@@ -24,45 +24,57 @@ import type { PausablePort } from './pausable-port.ts'
 /** A client is assumed to have no other broker if it returns after this many redirects, at least `ATTEMPT_US` apart. */
 const ATTEMPTS = 3
 const ATTEMPT_US = 1_000_000
-/** The time for which a client is then served grows each time, from one session timeout to this many. */
+/**
+ * The longest grace period, in session timeouts, for which a returning client is served. The period starts at one
+ * session timeout and grows each time.
+ */
 const MAX_GRACE = 64
 const GRACE_GROWTH = 4
 const FORGET_US = 60_000_000
 const MAX_CLIENTS = 10_000
-/** The correlation id of a client's first request is at most this. */
+/** The highest correlation id that a client uses for its first request. */
 const FIRST_ID = 1
-/** A client that does not reset its correlation ids with each connection has reached this one after a few attempts. */
+/**
+ * The correlation id from which a client counts as returning. A client that keeps counting across connections reaches
+ * it within a few attempts.
+ */
 const RETURNED_ID = 8
-/** Members of a group get NOT_COORDINATOR: after a closed connection kafkajs would retry the same coordinator. */
+/**
+ * The APIs that are redirected with NOT_COORDINATOR. If the connection were closed instead, kafkajs would retry the
+ * same coordinator.
+ */
 const MEMBER_APIS: ReadonlySet<number> = new Set(
   [HeartbeatApi, JoinGroupApi, SyncGroupApi, OffsetCommitApi, OffsetFetchApi].map(({ key }) => key),
 )
-/** A client needs these before it can learn the other brokers. */
+/** The APIs that are always served, because a client needs them before it can discover other brokers. */
 const AUTHENTICATION_APIS: ReadonlySet<number> = new Set(
   [ApiVersionsApi, SaslHandshakeApi, SaslAuthenticateApi].map(({ key }) => key),
 )
-/** Operators need these for diagnosis. They keep no producer or consumer on this broker. */
+/** The APIs that operators need for diagnosis. Serving them does not keep producers or consumers on this broker. */
 const OPERATOR_APIS: ReadonlySet<number> = new Set(
   [DescribeClusterApi, DescribeConfigsApi, DescribeLogDirsApi, DescribeQuorumApi, ListGroupsApi].map(({ key }) => key),
 )
 
-/** The clients with one address and client id. */
+/** The state shared by all clients with the same address and client id. */
 interface ClientState {
   attempts: number
   attemptUs: number
   seenUs: number
   servedUntilUs: number
-  /** In session timeouts. */
+  /** The length of the next grace period, in session timeouts. */
   nextGrace: number
-  /** Its correlation ids continue over connections, as in Java and librdkafka. They then distinguish a new process from a returning one. */
+  /**
+   * Whether the client's correlation ids continue across connections, as in Java and librdkafka. If so, they
+   * distinguish a new process from a returning one.
+   */
   continuesIds: boolean
 }
 
 interface ConnectionState {
   readonly client: ClientState
   /**
-   * The correlation id of the ApiVersions request with which the connection began; null if it began with another request. A member keeps its
-   * connection when it is redirected, so the id is updated with each request.
+   * The correlation id of the connection's initial ApiVersions request, or null if it began with another request. For a
+   * redirected group member, which keeps its connection, this is updated on each request.
    */
   firstId: number | null
   hasMetadata: boolean
@@ -70,12 +82,13 @@ interface ConnectionState {
 }
 
 /**
- * Redirects clients to other brokers while this one is isolated, because its metadata names leaders and coordinators that have been replaced. It closes their
- * connections: after an error code they would ask the same broker for metadata again. The first Metadata request of a connection is served, so that a new
- * client learns the other brokers.
+ * Redirects clients to other brokers while this broker is isolated and its metadata is stale. It closes their
+ * connections, because an error code would only make them request metadata from this broker again. The first Metadata
+ * request of a connection is served, so that a new client can discover the other brokers.
  *
- * If the isolation is only suspected, the other brokers may be dead. So a client that keeps coming back is served. After a while it is redirected again,
- * because the others may have returned, or it may have been mistaken for another client with the same name.
+ * If the isolation is only suspected, the other brokers may be dead, so a client that keeps coming back is served. It
+ * is redirected again after a while, because the other brokers may have returned, or it may have been confused with
+ * another client of the same name.
  */
 export class ClientRedirector {
   private readonly broker: Pick<BrokerContext, 'world' | 'config' | 'failures'>
@@ -91,27 +104,31 @@ export class ClientRedirector {
     this.port = port
   }
 
-  /** Internal clients use the links between nodes, so they cannot reach brokers that do not respond to this one. */
+  /**
+   * The broker's isolation state. Suspected isolation is ignored for internal clients: they use the links between
+   * nodes, so they could not reach the other brokers either.
+   */
   private get isolation(): BrokerFailures['isolation'] {
     const { isolation } = this.broker.failures
     return isolation === 'possible' && this.listener === NODE_LISTENER ? 'none' : isolation
   }
 
-  /** False if the connection is to be closed instead of serving this request. */
+  /** Whether to accept this request. If false, the connection must be closed. */
   admits(exchange: Exchange): boolean {
     if (this.isolation === 'none') return true
     const state = this.connectionState(exchange)
     const { key } = exchange.api
     if (AUTHENTICATION_APIS.has(key) || (this.isolation === 'possible' && OPERATOR_APIS.has(key))) return true
-    // No other broker can say what is wrong with this one.
+    // Always serve debug requests, because no other broker can diagnose this one.
     if (key === DebugNodeApi.key) return true
     if (key === MetadataApi.key && !state.hasMetadata) return (state.hasMetadata = true)
-    // Members retry their other requests without rediscovering the coordinator.
+    // Of a member's requests, only JoinGroup counts as an attempt. The rest are retried without looking for another
+    // coordinator.
     if (!this.serves(state) && (key === JoinGroupApi.key || !MEMBER_APIS.has(key))) this.countAttempt(state)
     state.isServed = this.serves(state)
     if (state.isServed) return true
     if (MEMBER_APIS.has(key) && state.firstId !== null) state.firstId = exchange.correlationId
-    // With acks=0 kafkajs takes no notice of a closed connection, only of a refused one.
+    // With acks=0, kafkajs notices only a refused connection and not a closed one, so close the port briefly.
     if (key === ProduceApi.key && state.firstId === null && state.client.attempts > 1) this.port.pause()
     return MEMBER_APIS.has(key)
   }
@@ -171,7 +188,7 @@ export class ClientRedirector {
     return state
   }
 
-  /** Clients that do not fit into the table share one entry. */
+  /** Returns the state for a client name. Once the table is full, additional clients share one entry. */
   private clientState(wanted: string): ClientState {
     const name = this.clients.size < MAX_CLIENTS || this.clients.has(wanted) ? wanted : ''
     return getOrInsert(this.clients, name, () => ({
@@ -185,7 +202,10 @@ export class ClientRedirector {
   }
 }
 
-/** Whether the connection is from a process that has not tried another broker yet, whatever others with its name have done. */
+/**
+ * Whether the connection comes from a new process that has not tried another broker yet, regardless of other clients
+ * with the same name.
+ */
 function isNew({ client, firstId }: ConnectionState): boolean {
   return client.continuesIds && firstId !== null && firstId < RETURNED_ID
 }

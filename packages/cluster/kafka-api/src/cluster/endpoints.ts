@@ -59,9 +59,9 @@ export function liveEndpoints(image: ClusterImage, listener: string): ReadonlyMa
 }
 
 /**
- * The broker that is reported to clients as the controller; they send administrative requests to it. Every broker forwards
- * these, so any live one will do, and the active controller's own node saves a hop. Java, kafkajs and others would
- * retry forever on -1 or on an id that is not in the list of brokers.
+ * Chooses the broker to report as the controller, to which clients send administrative requests. Any live broker can
+ * forward them, but the active controller's own node saves a hop. Java, kafkajs and other clients would retry forever
+ * if given -1 or an id that is not in the broker list.
  */
 export function clientController(
   live: ReadonlyMap<number, unknown>,

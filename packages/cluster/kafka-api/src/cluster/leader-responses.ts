@@ -12,7 +12,7 @@ import type { ClientEndpoint } from './endpoints.ts'
 /** The leader of a partition as a response names it. */
 export interface PartitionLeader {
   readonly error: ErrorCode
-  /** -1 when there is an error. */
+  /** The leader's broker id, or -1 if there is an error. */
   readonly leaderId: number
 }
 
@@ -32,8 +32,8 @@ export class LeaderLookup {
   }
 
   /**
-   * LEADER_NOT_AVAILABLE when there is no leader, or it may have died; LISTENER_NOT_FOUND when clients of the listener
-   * cannot reach it.
+   * Returns a partition's leader. The error is LEADER_NOT_AVAILABLE if there is none or it may have died, and
+   * LISTENER_NOT_FOUND if this listener's clients cannot reach it.
    */
   leaderOf({ leader }: Pick<PartitionImage, 'leader'>): PartitionLeader {
     if (leader < 0) return NO_LEADER
@@ -71,7 +71,10 @@ export class LeaderResponses {
     })
   }
 
-  /** Responds with the result of many steps. It names too many leaders to be built twice, so it first waits for any election. */
+  /**
+   * Sends a response that is built in many steps. It is too large to build twice, so pending elections are awaited
+   * first.
+   */
   respondInSteps<R>(exchange: Exchange<R>, steps: Generator<void, R>, work: number): void {
     function* responding(): Generator<void, void> {
       exchange.respond(yield* steps)
@@ -83,7 +86,6 @@ export class LeaderResponses {
     })
   }
 
-  /** The leaders as they are now. */
   lookUp(): LeaderLookup {
     return new LeaderLookup(this.broker, this.listener)
   }
@@ -107,7 +109,7 @@ type Waiter = Pick<Exchange, 'connection' | 'finished' | 'onDisconnect' | 'relea
 
 interface Attempt {
   readonly proceed: () => void
-  /** 0 unless a leader of the response is still being replaced. */
+  /** How long to wait for an election, or 0 if no leader in the response is being replaced. */
   readonly waitUs: number
 }
 

@@ -8,16 +8,16 @@ const POLL_US = { first: 1_000, max: 32_000 }
 
 /** The partitions of one topic that a request names. */
 export interface RequestedTopic {
-  /** Empty if the request names the topic by its ID. */
+  /** The topic name, or an empty string if the request identifies the topic by ID. */
   readonly name: string
   readonly topicId?: Uuid
   readonly partitions: readonly number[]
 }
 
 /**
- * Makes a partition usable as soon as its creation is acknowledged, because some clients do not retry. Its leader may not
- * have received that metadata yet, or may still be creating the log. The request then waits, and so do the later ones of its
- * connection. When the wait times out, the handler responds with the usual retriable error.
+ * Wraps a handler so that a partition is usable as soon as its creation is acknowledged, because some clients do not
+ * retry. If the leader lacks the new metadata or is still creating the log, the request waits, as do later requests on
+ * its connection. On a timeout, the handler responds with the usual retriable error.
  */
 export function awaitingNewPartitions<Request extends { readonly timeoutMs: number }, Response>(
   listTopics: (request: Request) => readonly RequestedTopic[],
@@ -33,7 +33,7 @@ export function awaitingNewPartitions<Request extends { readonly timeoutMs: numb
     const timeoutUs = request.timeoutMs > 0 ? request.timeoutMs * 1000 : Infinity
     const deadlineUs = clock.monotonicUs() + Math.min(timeoutUs, CREATION_WAIT_US)
     const release = exchange.hold()
-    // The request continues if its client disconnects, as a producer with acks=0 does.
+    // Keep the request alive if its client disconnects, which a producer with acks=0 may do right after sending.
     exchange.isWorking = true
     const poll = (polls: number): void => {
       if (exchange.finished) return
@@ -69,12 +69,14 @@ function findTopic({ name, topicId }: RequestedTopic, { broker: { image } }: Han
   return name === '' && topicId !== undefined ? (image.topics.get(topicId) ?? null) : image.topicByName(name)
 }
 
-/** A wait would reveal whether a denied topic exists. */
+/**
+ * Whether the client may use the topic. Requests never wait for a denied topic, as that would reveal whether it exists.
+ */
 function isAuthorized(topic: string, exchange: Exchange): boolean {
   return (exchange.topicError?.(topic) ?? ErrorCode.NONE) === ErrorCode.NONE
 }
 
-/** For requests whose partitions have a `partitionIndex`. */
+/** Lists the topics and partitions of a request whose partitions have a `partitionIndex`. */
 export function indexedPartitions(request: {
   readonly topics: readonly {
     readonly name: string

@@ -4,12 +4,15 @@ const PAUSE_US = 1_500_000
 /** After a pause the port stays open for at least this long. */
 const OPEN_US = 3_000_000
 
-/** The port of a listener, which can refuse connections for a moment, as that of a dead broker does. Accepted connections stay. */
+/**
+ * A listener's port that can briefly refuse new connections, to look like a dead broker. Existing connections stay
+ * open.
+ */
 export class PausablePort {
   private readonly world: World
   private readonly streams: Pick<ByteStreams, 'listen'>
   private accept: ((stream: ByteStream) => ByteHandler) | null = null
-  /** Null while the port is closed. */
+  /** The listening socket, or null while the port is closed. */
   private listener: Listener | null = null
   private openUntilUs = 0
 

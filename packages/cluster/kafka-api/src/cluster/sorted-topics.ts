@@ -1,6 +1,6 @@
 import type { ClusterImage } from '@millrace/metadata'
 
-/** The topic names in order, so that a client that reads them page by page does not have all of them sorted for each page. */
+/** Caches the sorted topic names, so that paginated requests do not sort them again for every page. */
 export class SortedTopics {
   private readonly image: ClusterImage
   private index = -1
@@ -10,7 +10,7 @@ export class SortedTopics {
     this.image = image
   }
 
-  /** The names that are not less than `first`. */
+  /** Yields the names in order, starting at `first`. */
   *from(first: string): Generator<string> {
     const names = this.current()
     let low = 0

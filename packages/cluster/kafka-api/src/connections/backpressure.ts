@@ -20,7 +20,7 @@ export type PauseReason = 'unread' | 'quota' | 'pending' | 'memory' | 'order' | 
 
 /** What backpressure needs of a connection. */
 interface PausableConnection extends BudgetWaiter {
-  /** A hold may have been released. */
+  /** Makes the connection check again whether it can proceed, because a reason to pause may have ended. */
   advanceSoon(): void
 }
 
@@ -40,12 +40,12 @@ export class Backpressure extends Deadline {
     this.connection = connection
   }
 
-  /** Why the connection is paused now. The reasons that also stop its reading come first. */
+  /** Returns why the connection is paused, or null. Reasons that also stop socket reads take precedence. */
   find(): PauseReason | null {
     return this.limitReason ?? (this.needsBudget() ? 'memory' : this.orderingReason)
   }
 
-  /** Whether the connection is held for what its own client does, which can last minutes. */
+  /** Whether the connection is paused because of its own client's behavior, which can last for minutes. */
   get isAtLimit(): boolean {
     return this.limitReason !== null
   }
@@ -55,7 +55,10 @@ export class Backpressure extends Deadline {
     return this.limitReason === null && this.orderingReason === null
   }
 
-  /** A fetch that waits behind another one has started already. What holds later requests may be waiting for it, and must not hold it. */
+  /**
+   * Whether a queued fetch must keep waiting. It counts as already started, so the other pause reasons do not apply:
+   * they may themselves be waiting for it to finish.
+   */
   get blocksFetches(): boolean {
     return !this.hasClient || this.pending.isBlocked || this.isWaiting
   }
@@ -84,8 +87,8 @@ export class Backpressure extends Deadline {
   }
 
   /**
-   * The requests that a client leaves behind are not throttled: they are few, they count toward its quota, and later they
-   * could overwrite what it sends through its next connection.
+   * Stops throttling when the client disconnects. Its remaining requests are few and still count toward its quota. If
+   * delayed, they could overwrite what the client sends on its next connection.
    */
   clientDisconnected(): void {
     this.hasClient = false
@@ -95,7 +98,8 @@ export class Backpressure extends Deadline {
   private get limitReason(): PauseReason | null {
     const { pending } = this
     if (pending.isBlocked) return 'unread'
-    // The throttle time of a request begins with its response.
+    // Also pause behind a throttled request that is unfinished, because its throttle time starts only with its
+    // response.
     if (this.isWaiting || (this.hasClient && (pending.unfinishedLast?.throttleTimeMs ?? 0) > 0)) return 'quota'
     return pending.isFull ? 'pending' : null
   }
@@ -109,7 +113,8 @@ export class Backpressure extends Deadline {
     const { connection } = this
     const { requestBudget } = this.resources
     if (!requestBudget.exhausted || connection.heldBytes <= LIMITS.exemptRequestBytes) return false
-    // A pending request frees memory when it completes. Without one, the rest of the frame may have to arrive first.
+    // Wait for a pending request to free memory. If there is none, the connection may have to exceed the budget to
+    // finish reading its frame.
     return connection.hasPendingRequests || !requestBudget.mayOverdraw(connection)
   }
 }

@@ -11,22 +11,24 @@ import { ReadProgress } from './response-budget.ts'
 import type { SaslSession } from './sasl-session.ts'
 import { SLICE_US } from './time-slicing.ts'
 
-/** A client that makes no progress with its responses for so long is disconnected if the memory for them is exhausted. */
+/** When response memory is exhausted, a client that has not read its responses for this long is disconnected. */
 const STALLED_US = 10_000_000
-/** Length, API key, version and correlation id. */
+/** The combined size of a request's length, API key, version and correlation id. */
 const HEADER_BYTES = 12
-/** For this many checks, one per second, the requests of a disconnected client are still processed. */
+/** How long a disconnected client's requests are still processed, in checks that run once per second. */
 const MAX_DRAINING_CHECKS = 300
 
 /** The listener of a connection. */
 export interface ConnectionHost extends ListenerResources {
-  /** Its clients are those of the nodes themselves. */
+  /** Whether this listener serves the nodes' own internal clients. */
   readonly isForNodes: boolean
-  /** The TLS handshake is complete, if the listener uses TLS. The subject is that of the client's certificate. */
+  /**
+   * Called when the connection is open, after any TLS handshake. `certificateSubject` is from the client's certificate.
+   */
   opened(connection: Connection, certificateSubject: string | undefined): void
   /** Decodes a request and starts to serve it. Throws `DecodeError` when it is malformed. */
   accept(connection: Connection, frame: Uint8Array): void
-  /** The response to a request is ready, or the request is done without one. */
+  /** Called when a request's response is ready, or when the request finishes without one. */
   responded(exchange: Exchange): void
   closed(connection: Connection): void
 }
@@ -35,9 +37,9 @@ export interface ConnectionHost extends ListenerResources {
 type State = 'open' | 'draining' | 'ended'
 
 /**
- * One client's connection. Requests start in the order of arrival unless a {@link PauseReason} stops them, and their responses
- * are written in that order. Every event that can release a hold calls `advance`, which checks all of them again, so
- * none has to know what waits for it. A request that was fully received starts even if the client has closed by then.
+ * One client's connection. Requests start in arrival order unless a {@link PauseReason} applies, and responses are
+ * written in the same order. Every event that might end a pause calls `advance`, which rechecks all reasons, so events
+ * need not know what is waiting for them. A fully received request starts even if the client has disconnected.
  */
 export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
   readonly remote: string
@@ -58,9 +60,12 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
   private state: State = 'open'
   /** The bytes charged to the request budget for requests that have not started. */
   private frameBytes = 0
-  /** The part of it that is charged as waiting, because the connection is held for reasons of its own. */
+  /** The part of `frameBytes` that is charged as waiting memory, because the connection is paused by its own limits. */
   private waitingFrameBytes = 0
-  /** For how many checks, one per second, the next header has been incomplete. No checks run during a process pause. */
+  /**
+   * The number of once-per-second checks that found the next header incomplete. Counting checks excludes process
+   * pauses.
+   */
   private headerChecks = 0
   private paused = false
   private advanceScheduled = false
@@ -102,17 +107,17 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
     return this.frames.arrivedBytes
   }
 
-  /** A larger request closes the connection. The limit is lower before authentication. */
+  /** Sets the request size above which the connection is closed. The limit is lower before authentication. */
   set maxRequestBytes(bytes: number) {
     this.frames.maxFrameBytes = Math.min(bytes, this.host.limits.maxRequestBytes)
   }
 
-  /** Responses that the client does not read. */
+  /** Returns the size of the pending responses if the client has stopped reading them, or else 0. */
   stalledBytes(nowUs: number): number {
     return this.pending.isBlocked && nowUs - this.lastActiveUs > STALLED_US ? this.pending.responseBytes : 0
   }
 
-  /** The memory of the requests that wait for others and started before this time. */
+  /** Returns the memory held by waiting requests that started before `startUs`. */
   bytesWaitingSince(startUs: number): number {
     return this.pending.bytesWaitingSince(startUs)
   }
@@ -192,7 +197,8 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
     // A client that waits for the node is not idle.
     if (pending.isBlocked ? this.progress.hasAdvanced(this.stream) : this.paused || !pending.isEmpty)
       this.lastActiveUs = nowUs
-    // Not logged: clients leave idle connections behind all the time. Requests this old could overwrite newer ones.
+    // Close without logging, because idle connections are routine. Unstarted requests are dropped, since they could
+    // overwrite newer ones.
     if (idleTimeoutMs >= 0 && nowUs - this.lastActiveUs > idleTimeoutMs * 1000) this.close()
   }
 
@@ -213,7 +219,7 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
     this.startNextFetch()
   }
 
-  /** Starts no request for this long. */
+  /** Prevents new requests from starting for `ms` milliseconds. */
   muteFor(ms: number): void {
     this.backpressure.muteFor(ms)
   }
@@ -285,19 +291,22 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
     while (this.frames.hasBufferedBytes && this.backpressure.find() === null) {
       const nowUs = this.host.world.clock.monotonicUs()
       startUs ??= nowUs
-      // A client can send a thousand requests at once, each of which may take long.
+      // Yield to other clients, because one client can pipeline a thousand slow requests.
       if (nowUs - startUs > SLICE_US) return this.backpressure.yieldTurn()
       const frame = this.frames.next()
       if (frame === null) return
       this.lastActiveUs = nowUs
       this.headerChecks = 0
       this.host.accept(this, frame)
-      // It waits for others, and is charged as such from the end of the turn.
+      // The request is now waiting, so advance at the end of the turn to recount its memory as waiting memory.
       if (this.pending.unfinishedLast?.isWorking === false) this.advanceSoon()
     }
   }
 
-  /** While a request waits only for its turn, the stream is read until the next one is complete, and further while they are small. */
+  /**
+   * Whether to keep reading the socket while paused for ordering or fairness. Reading continues until the next request
+   * is complete, and beyond that while little is buffered.
+   */
   private readsAhead(pauseReason: PauseReason): boolean {
     return (
       (pauseReason === 'order' || pauseReason === 'turn') &&
@@ -338,7 +347,7 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
     else if (change < 0 || parked < 0) requestBudget.release(-change)
   }
 
-  /** Reasons of the same kind are logged once in ten seconds. */
+  /** Logs why a connection was closed, at most once every ten seconds per `kind`. */
   private warn(kind: string, reason: string): void {
     this.host.log.warn(kind, { remote: this.remote, reason }, 'closed a client connection')
   }

@@ -26,7 +26,7 @@ export function whenCoordinatorStarted(
   timers.after(POLL_US, check)
 }
 
-/** Makes a handler that reads any shard of a coordinator wait in the same way. */
+/** Wraps a handler that may read any shard of a coordinator, so that it waits briefly while that coordinator starts. */
 export function afterStartOf<Request, Response>(
   coordinator: 'groups' | 'transactions',
   handler: (exchange: Exchange<Response>, request: Request, deps: HandlerDeps) => void,

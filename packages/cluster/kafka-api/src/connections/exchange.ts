@@ -15,22 +15,22 @@ import type { WriteTimes } from '../traffic/write-times.ts'
 
 const NO_BYTES = new Uint8Array(0)
 const PRODUCE = 0
-/** In characters. Members, quotas and logs keep the client id, and nobody needs a longer one. */
+/** The maximum length of a client id, in characters. Group members, quotas and logs all retain the id. */
 const MAX_CLIENT_ID = 1000
-/** Requests up to this size are charged with their own size. */
+/** Requests up to this size are charged at their encoded size, with no allowance for decoding. */
 const SMALL_BYTES = 64 * 1024
 /**
  * A decoded list of small elements takes about this many times its encoded size. The records of a produce request are
  * not decoded.
  */
 const DECODED_FACTOR = 8
-/** Length, correlation id, and the empty tag section of a flexible response header. */
+/** The size of a flexible response header: length, correlation id and an empty tag section. */
 const FLEXIBLE_HEADER_BYTES = 9
 
 /** The error for a topic that the sender of a request may not use; NONE if it may. */
 export type TopicError = (topic: string) => ErrorCode
 
-/** The authorization result of an allowed request. The response type is the exchange's own. */
+/** The restrictions that authorization places on an allowed request. `complete` takes the exchange's response type. */
 interface Restriction {
   readonly complete?: (response: never) => unknown
   readonly topicError?: TopicError
@@ -55,12 +55,12 @@ export interface SaslHandler {
 
 /** A connection as the handlers of its requests see it. */
 export interface ClientConnection {
-  /** The client is part of a node, and has no principal. */
+  /** Whether this is a node's internal client, which has no principal. */
   readonly isFromNode: boolean
   readonly remote: string
   /** The principal and host of this connection. Authentication replaces the whole object, because authorization results are cached for it. */
   caller: Caller
-  /** Null on a listener without SASL. */
+  /** The SASL handler, or null on a listener without SASL. */
   readonly sasl: SaslHandler | null
   /** The software that the client has named (KIP-511). */
   software: 'unnamed' | 'millrace' | 'other'
@@ -73,16 +73,19 @@ export interface ClientConnection {
   readonly hasPendingRequests: boolean
   /** Runs code on behalf of this client. An error closes this connection and affects no other. */
   guard(run: () => void): void
-  /** Serving a request threw an error: a warning where the client sent something malformed, otherwise a bug. */
+  /**
+   * Handles an error thrown while serving a request. Malformed input is logged as a warning, and anything else as a
+   * bug.
+   */
   failed(error: unknown): void
   /**
    * Starts a fetch once the responses of all earlier fetches are written, so that a client has one large response in
    * memory at a time.
    */
   startFetch(exchange: Exchange, start: () => void): void
-  /** The response is written at the end of this turn, unless an earlier request is still pending. */
+  /** Schedules the response to be written at the end of this turn, or later if an earlier request is still pending. */
   responseReady(exchange: Exchange): void
-  /** Advances at the end of this turn. */
+  /** Schedules the connection to resume its work at the end of this event loop turn. */
   advanceSoon(): void
   /** Closes the connection and starts no further request. */
   close(): void
@@ -107,11 +110,12 @@ export class Exchange<Response = unknown> {
   /** The memory that the request takes now. */
   retainedBytes: number
   /**
-   * Set by a handler while the node itself works on the request. It then continues if the client disconnects, and makes other
-   * requests wait for its memory. Any other unfinished request waits for others, and is dropped when its client disconnects.
+   * Set by a handler while the node is actively working on the request. A working request survives a disconnect, and
+   * its memory can hold back other requests. Any other unfinished request counts as waiting, and is dropped when its
+   * client disconnects.
    */
   isWorking = false
-  /** Later requests of the connection do not start before this one is finished. */
+  /** If true, later requests on the connection do not start until this request finishes. */
   isHolding = false
   /** The encoded response; null until there is one, and for a request without a response. */
   parts: readonly Uint8Array[] | null = null
@@ -121,7 +125,7 @@ export class Exchange<Response = unknown> {
   onDisconnect: (() => void) | null = null
   /** Called with the response to the allowed part of the request, also if the client has disconnected. */
   onResponse: ((response: never) => void) | null = null
-  /** The error for a topic that the client may not use; null if there is none. */
+  /** Returns the authorization error for a topic. Null if the client may use all topics. */
   topicError: TopicError | null = null
   private complete: ((response: never) => unknown) | null = null
   /** The allowed part of the request, if only a part is allowed. */
@@ -138,7 +142,7 @@ export class Exchange<Response = unknown> {
   error: ErrorCode = ErrorCode.NONE
   /** The first topic whose records the request writes or reads, for the log. */
   topic: string | null = null
-  /** Null unless this is a produce request. */
+  /** The phase timings of a produce request, or null for other requests. */
   write: WriteTimes | null = null
   private frame: Uint8Array
   private readonly bodyStart: number
@@ -172,7 +176,10 @@ export class Exchange<Response = unknown> {
     this.allowedRequest = allowedRequest
   }
 
-  /** Reduces the request to the part that the handler has not served itself. `add` completes the response to it. */
+  /**
+   * Reduces the request to the part that the handler has not served itself. `add` merges the handler's own results into
+   * the eventual response.
+   */
   narrow(rest: unknown, add: (response: Response) => Response): void {
     const { complete } = this
     this.complete = complete === null ? add : (response) => complete(add(response) as never)
@@ -195,7 +202,7 @@ export class Exchange<Response = unknown> {
     }
   }
 
-  /** The node has done its part. The request now waits for others, and keeps only so much memory. */
+  /** Marks the request as waiting for something outside the node, and reduces its memory charge to `retainedBytes`. */
   waitForOthers(retainedBytes: number): void {
     if (this.finished) return
     this.isWorking = false
@@ -203,7 +210,7 @@ export class Exchange<Response = unknown> {
     this.connection.advanceSoon()
   }
 
-  /** So many bytes of the request are opaque, and take no more memory when they are decoded. */
+  /** Reduces the memory charge for `bytes` of opaque data, which do not grow when the request is decoded. */
   hasOpaqueBytes(bytes: number): void {
     if (this.chargedBytes > SMALL_BYTES && !this.finished) this.retainedBytes -= bytes * (DECODED_FACTOR - 1)
   }
@@ -239,17 +246,17 @@ export class Exchange<Response = unknown> {
     this.finish()
   }
 
-  /** A produce request with acks=0 has no response. */
+  /** Finishes a request that has no response, namely a produce request with acks=0. */
   finishWithoutResponse(): void {
     if (!this.finished) this.finish()
   }
 
-  /** The response was handed to the socket. */
+  /** Called when the response has been handed to the socket. */
   written(): void {
     this.parts = null
   }
 
-  /** The client disconnected before the response was written. */
+  /** Called when the client disconnects before the response is written. */
   disconnected(): void {
     this.parts = null
     this.releaseRequest()
@@ -266,7 +273,7 @@ export class Exchange<Response = unknown> {
     onResponse?.(response as never)
   }
 
-  /** Processing time counts toward the quota too. */
+  /** Raises the throttle time if the request's processing time exceeds the client's quota. */
   private throttle(): void {
     if (this.usage !== null) this.throttleTimeMs = Math.max(this.throttleTimeMs, this.usage.responded())
   }
@@ -274,7 +281,7 @@ export class Exchange<Response = unknown> {
   private encode(response: Response): void {
     const { complete, throttleTimeMs } = this
     const whole = complete === null ? response : (complete(response as never) as Response)
-    // The handler of a produce request reports each error, because with acks=0 there is no response.
+    // Produce handlers record their errors themselves, because with acks=0 there is no response to inspect.
     if (this.write === null) this.error = firstError(this.api, whole)
     const throttled = throttleTimeMs === 0 ? whole : { ...whole, throttleTimeMs }
     this.respondParts(encodeResponse(this.api, this.version, this.correlationId, throttled))
@@ -283,7 +290,7 @@ export class Exchange<Response = unknown> {
   private finish(): void {
     this.finished = true
     this.onDisconnect = null
-    // The response may wait long for earlier ones, or for the client.
+    // Free the request now, because the response may wait a long time for earlier responses or for the client.
     this.releaseRequest()
     this.complete = this.allowedRequest = null
     this.retainedBytes = 0

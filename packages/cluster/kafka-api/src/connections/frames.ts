@@ -1,30 +1,34 @@
 import { allocateMessage, copyUnlessInPlace } from '@millrace/base'
 
-/** The length in front of every frame. */
+/** The size of the length prefix of every frame. */
 const LENGTH_BYTES = 4
 /** A request header has at least an API key, a version and a correlation id. */
 const SMALLEST_FRAME = 8
 /**
- * The first buffer of a frame that arrives in several chunks. It grows with the bytes that arrive, not with the
- * announced length.
+ * The initial buffer size for a frame that arrives in several chunks. The buffer grows with the bytes received, not
+ * with the announced length.
  */
 const FIRST_CAPACITY = 64 * 1024
-/** The largest first buffer that a connection gets because its earlier frames were that large. */
+/** The cap on the initial buffer size, which is raised for connections that have sent large frames before. */
 const MAX_FIRST_CAPACITY = 1024 * 1024
 
-/** So many consumed chunks may stay in the list, which is never empty while a client is ahead of its requests. */
+/**
+ * The number of consumed chunks that may remain in the list. A limit is needed because the list never empties while a
+ * client sends faster than it is served.
+ */
 const MAX_CONSUMED_CHUNKS = 8
 
-/** No request can have this length. The connection is closed. */
+/** Thrown for a length that no request can have. It closes the connection. */
 export class InvalidFrameLength extends Error {
   override readonly name = 'InvalidFrameLength'
 }
 
 /**
- * Splits a byte stream into frames: an int32 length, then that many bytes. Chunks are borrowed from the stream while
- * frames belong to the caller, so a byte is copied once, unless it was read into `readTarget`. The buffer of a frame that arrives in several chunks grows
- * fourfold as they come, so that announcing a large frame costs no memory. A connection that has sent large frames gets
- * a larger first buffer, up to a limit.
+ * Splits a byte stream into frames: an int32 length, then that many bytes. Chunks are borrowed from the stream, but
+ * frames belong to the caller, so each byte is copied once unless it was read directly into `readTarget`.
+ *
+ * A frame's buffer grows fourfold at a time as chunks arrive, so merely announcing a large frame costs no memory. A
+ * connection that has sent large frames starts with a larger buffer, up to a limit.
  */
 export class FrameAssembler {
   maxFrameBytes: number
@@ -54,8 +58,7 @@ export class FrameAssembler {
   }
 
   /**
-   * Copies what is not consumed of the last chunk, because the stream uses its memory again. Call it after every
-   * `push`.
+   * Copies the unconsumed rest of the last chunk, because the stream reuses its memory. Call this after every `push`.
    */
   copyRemaining(): void {
     const newest = this.chunks.length - 1
@@ -66,7 +69,10 @@ export class FrameAssembler {
     if (isFirst) this.position = 0
   }
 
-  /** The free part of the incomplete frame's buffer. There is none while chunks wait, because they will be copied there. */
+  /**
+   * Returns the free part of the incomplete frame's buffer, for the socket to read into. Returns null while chunks are
+   * queued, because they must be copied there first.
+   */
   readTarget(): Uint8Array | null {
     const { partial, partialBytes } = this
     if (partial === null || this.unreadBytes > 0 || partialBytes === partial.length) return null
@@ -78,7 +84,7 @@ export class FrameAssembler {
     return this.unreadBytes + (this.partial?.length ?? 0) + (this.whole?.length ?? 0)
   }
 
-  /** The memory itself. */
+  /** The buffers that `heldBytes` counts. */
   get views(): readonly Uint8Array[] {
     return [...this.chunks, this.partial, this.whole].filter((view) => view !== null)
   }
@@ -119,7 +125,6 @@ export class FrameAssembler {
     return this.fromSeveralChunks(size)
   }
 
-  /** Drops everything that is held. */
   clear(): void {
     this.chunks = []
     this.firstChunk = 0
@@ -201,7 +206,7 @@ export class FrameAssembler {
   }
 }
 
-/** An incomplete frame may stay for long, so it must not keep a buffer of Node's pool. */
+/** Allocates outside Node's buffer pool, because an incomplete frame could pin a pooled buffer for a long time. */
 function allocate(bytes: number): Uint8Array {
   return allocateMessage(bytes, (size) => Buffer.allocUnsafeSlow(size))
 }

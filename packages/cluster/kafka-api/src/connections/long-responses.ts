@@ -9,20 +9,26 @@ interface Job {
 }
 
 /**
- * Builds the responses that take many turns of the event loop, one step in each turn. Responses of about the same length are built one after the
- * other, so that neither the length of a turn nor the memory of unfinished responses grows with the number of clients. The queues of different
- * lengths take turns, so that a client with a few topics does not wait for those that list a large cluster.
+ * Builds large responses incrementally, one step per event loop turn. Responses of similar size share a queue and are
+ * built one at a time, so neither turn length nor memory grows with the number of clients. The queues are served
+ * round-robin, so a small response does not wait behind listings of a whole cluster.
  */
 export class LongResponses {
   private readonly timers: Timers
-  /** By the logarithm of their work, the next one first. None is empty. Jobs are in the order of arrival, at most one for each connection. */
+  /**
+   * The non-empty job queues, keyed by the logarithm of the job size, in the order in which they are served. Each queue
+   * is in arrival order, and a connection has at most one job.
+   */
   private readonly queues = new Map<number, Set<Job>>()
 
   constructor(timers: Timers) {
     this.timers = timers
   }
 
-  /** The last step responds. `work` is an estimate in any unit. The caller holds the later requests of the connection. */
+  /**
+   * Queues a job whose last step sends the response. `work` estimates its size, in any unit. The caller must hold back
+   * the connection's later requests.
+   */
   add(exchange: Requester, steps: Iterator<void, void>, work: number): void {
     if (this.queues.size === 0) this.timers.after(0, this.step)
     const size = Math.ceil(Math.log2(work))
@@ -38,7 +44,7 @@ export class LongResponses {
   }
 }
 
-/** Does a step of the first job whose client is still there. */
+/** Runs one step of the first job whose client is still connected. */
 function advanceFirst(jobs: Set<Job>): void {
   for (const job of jobs) {
     const { exchange, steps } = job
@@ -46,7 +52,7 @@ function advanceFirst(jobs: Set<Job>): void {
       jobs.delete(job)
       continue
     }
-    // It also ends if the step throws.
+    // Start with true, so that the job is also removed if the step throws.
     let isDone = true
     exchange.connection.guard(() => void (isDone = steps.next().done === true))
     if (isDone) jobs.delete(job)

@@ -7,15 +7,15 @@ import type { ResponseBudget } from './response-budget.ts'
 /** What one connection may use at a time. */
 export interface ConnectionLimits {
   readonly maxRequestBytes: number
-  /** Requests without a response. While there are that many, the socket is not read. */
+  /** The maximum number of requests awaiting a response. At this limit, the socket is not read. */
   readonly maxPendingRequests: number
-  /** Bytes of such requests. A single request may be larger. */
+  /** The maximum total size of requests awaiting a response. A single request may exceed it. */
   readonly maxPendingBytes: number
-  /** Responses that are not written yet. While there are more, no request is started. */
+  /** The maximum total size of unwritten responses. Above it, no request is started. */
   readonly maxUnwrittenBytes: number
-  /** From the first byte of a frame to the end of its request header. */
+  /** The time allowed from the first byte of a frame to the end of its request header. */
   readonly headerTimeoutMs: number
-  /** Negative: idle connections stay open. */
+  /** How long a connection may be idle. A negative value disables the timeout. */
   readonly idleTimeoutMs: number
 }
 
@@ -30,25 +30,25 @@ export interface ListenerResources {
 }
 
 /**
- * The requests of a connection from their start until their responses are written, in the order of arrival, and the bytes that
- * are charged for them to the budgets of the listener.
+ * Tracks a connection's requests in arrival order, from their start until their responses are written, and charges
+ * their memory to the listener's budgets.
  */
 export class PendingRequests {
-  /** The send buffer of the socket is full. */
+  /** Whether the socket's send buffer is full. */
   isBlocked = false
   private readonly resources: ListenerResources
   private exchanges: Exchange[] = []
   /** The size of the requests when they started. */
   private requestBytes = 0
-  /** The charge for requests that have just started, or on which the node works. */
+  /** The bytes charged for requests that have just started or that the node is working on. */
   private workingBytes = 0
-  /** The charge for requests that wait for others. */
+  /** The bytes charged for requests that are waiting, for example for followers or group members. */
   private waitingBytes = 0
-  /** Responses that wait for an earlier one, or for the end of the turn. */
+  /** The size of the responses that are waiting for an earlier response or for the end of the turn. */
   private unwrittenBytes = 0
-  /** Written, but not taken by the socket yet. */
+  /** The size of the responses that were written but that the socket has not accepted yet. */
   private bufferedBytes = 0
-  /** The fetch whose response is not written yet, and those behind it. */
+  /** The fetch whose response has not been written yet. Later fetches queue behind it. */
   private currentFetch: Exchange | null = null
   private readonly waitingFetches: { readonly exchange: Exchange; readonly start: () => void }[] = []
 
@@ -75,7 +75,7 @@ export class PendingRequests {
     return last === undefined || last.finished ? null : last
   }
 
-  /** What the requests take of the memory for which other connections may have to wait. */
+  /** The bytes that count against the request budget, and can therefore block other connections. */
   get chargedBytes(): number {
     return this.workingBytes + (this.resources.requestBudget.hasTooManyWaiting ? this.waitingBytes : 0)
   }
@@ -84,7 +84,7 @@ export class PendingRequests {
     return this.unwrittenBytes + this.bufferedBytes
   }
 
-  /** The memory of the requests that wait for others and started before this time. */
+  /** Returns the memory held by waiting requests that started before `startUs`. */
   bytesWaitingSince(startUs: number): number {
     let bytes = 0
     for (const one of this.exchanges) if (!one.isWorking && one.startUs < startUs) bytes += one.retainedBytes
@@ -143,14 +143,17 @@ export class PendingRequests {
     return true
   }
 
-  /** The socket has taken what was written, or never will. */
+  /** Called when the socket has accepted all written bytes, or never will. */
   drained(): void {
     this.isBlocked = false
     this.resources.responseBudget.release(this.bufferedBytes)
     this.bufferedBytes = 0
   }
 
-  /** Nobody reads responses any more. Drops all requests, or all but those on which the node works. */
+  /**
+   * Drops requests once the client can no longer read responses. With 'waiting', requests that the node is working on
+   * are kept.
+   */
   drop(which: 'all' | 'waiting'): void {
     const stays = (one: Exchange): boolean => which === 'waiting' && one.isWorking && !one.finished
     const dropped = this.exchanges.filter((one) => !stays(one))
@@ -168,7 +171,10 @@ export class PendingRequests {
     this.waitingFetches.push({ exchange, start })
   }
 
-  /** What starts the next fetch; null while the response of the one before is not written, or if there is none. */
+  /**
+   * Returns the callback that starts the next fetch. Null if none is queued or the previous fetch's response is
+   * unwritten.
+   */
   nextFetch(): (() => void) | null {
     const next = this.currentFetch === null ? this.waitingFetches.shift() : undefined
     if (next === undefined) return null

@@ -2,19 +2,21 @@ import { BUDGETS } from '@millrace/base'
 
 /** A connection, as the budget sees it. */
 export interface BudgetWaiter {
-  /** Whether it is charged with requests that have started. */
+  /** Whether the connection is charged for requests that have already started. */
   readonly hasPendingRequests: boolean
-  /** Whether it has begun a large request, and would continue reading it if the budget had room. */
+  /** Whether the connection is partway through a large request, and would keep reading if the budget had room. */
   readonly wantsToRead: boolean
-  /** The bytes charged to it. */
+  /** The bytes charged to the connection. */
   readonly heldBytes: number
   /** How much of an incomplete request has arrived. */
   readonly arrivedBytes: number
-  /** The budget has room again, or the connection may exceed it. */
+  /** Called when the budget has room again, or when the connection is allowed to exceed it. */
   budgetAvailable(): void
 }
 
-/** For this many checks, one per second, a request may exceed the budget while others wait. Most clients time out after that long. */
+/**
+ * How long a request may exceed the budget while others wait, in once-per-second checks. Most clients time out by then.
+ */
 const MAX_CHECKS = 30
 
 const NOBODY: ReadonlySet<BudgetWaiter> = new Set()
@@ -22,19 +24,21 @@ const NOBODY: ReadonlySet<BudgetWaiter> = new Set()
 /** The one connection that may read although the budget is exhausted. */
 interface Overdraft {
   readonly waiter: BudgetWaiter
-  /** At the last check; -1 before the first one, which may come a moment later. */
+  /**
+   * The bytes received as of the last check. It is -1 before the first check, which may come too soon to expect
+   * progress.
+   */
   arrivedBytes: number
   checks: number
 }
 
 /**
- * Limits the memory that the requests of all connections of a listener take, incomplete ones included. A charge never
- * fails, because the bytes have already arrived; a connection that finds the budget exhausted stops reading and waits
- * for room. One connection at a time may continue, so that a request that is larger than the whole budget is served too,
- * and so are several that fill it together.
+ * Limits the memory used by all requests of a listener, including partly received ones. A charge never fails, because
+ * the bytes have already arrived. Instead, a connection stops reading while the budget is exhausted. One connection at
+ * a time may exceed the budget, which guarantees progress when one huge request or several partial requests fill it.
  *
- * Requests that wait for others, such as members of their group, records or followers, can do so for minutes, and what
- * they wait for may need the budget. They have memory of their own, and only what exceeds it counts here.
+ * Requests can wait minutes for group members, records or followers, which may in turn need the budget. Waiting
+ * requests therefore have a separate allowance, and only the excess counts against the budget.
  */
 export class RequestBudget {
   readonly limit: number
@@ -45,7 +49,7 @@ export class RequestBudget {
   private stayedExhausted = false
   private readonly waiters = new Set<BudgetWaiter>()
   private overdraft: Overdraft | null = null
-  /** Waiters that may read until something arrives, with what had arrived before. */
+  /** The waiters that may read once to show that they are alive, with the byte count that each had received before. */
   private probed = new Map<BudgetWaiter, number>()
 
   constructor(limit: number) {
@@ -57,7 +61,7 @@ export class RequestBudget {
     return this.charged + Math.max(0, this.waiting - this.waitingLimit)
   }
 
-  /** The memory of the requests that wait for others. */
+  /** The memory held by requests that are waiting, for example for followers or group members. */
   get waitingBytes(): number {
     return this.waiting
   }
@@ -71,8 +75,8 @@ export class RequestBudget {
   }
 
   /**
-   * The connections that hold up the others: the budget was exhausted during the whole time since the previous call, and
-   * they could have continued their requests, but nothing has arrived. Call it every second.
+   * Returns the connections that block others: they were allowed to read but received nothing, while the budget stayed
+   * exhausted since the previous call. Call this every second.
    */
   silent(): ReadonlySet<BudgetWaiter> {
     const wasExhausted = this.stayedExhausted && this.exhausted
@@ -93,7 +97,10 @@ export class RequestBudget {
     this.charged += bytes
   }
 
-  /** Negative when requests have stopped waiting. Waiters learn of the room with the next `release`. */
+  /**
+   * Adjusts the memory of waiting requests. `bytes` is negative when requests stop waiting, and paused connections are
+   * then woken by the next `release`.
+   */
   chargeWaiting(bytes: number): void {
     this.waiting += bytes
   }
@@ -116,8 +123,8 @@ export class RequestBudget {
   }
 
   /**
-   * Whether this connection may continue reading although the budget is exhausted: at once if it is not the others who
-   * exhaust it. Call {@link endOverdraft} when its request was served.
+   * Whether this connection may keep reading although the budget is exhausted. A free overdraft is granted at once if
+   * the other connections use at most half the budget. Call {@link endOverdraft} once the request is served.
    */
   mayOverdraw(waiter: BudgetWaiter): boolean {
     if (this.overdraft === null && this.used - waiter.heldBytes <= this.limit / 2)
@@ -125,14 +132,14 @@ export class RequestBudget {
     return this.overdraft?.waiter === waiter || this.probed.get(waiter) === waiter.arrivedBytes
   }
 
-  /** The request was served or abandoned. The next connection may exceed the budget now. */
+  /** Ends an overdraft after its request was served or abandoned, so that the next connection may exceed the budget. */
   endOverdraft(waiter: BudgetWaiter): void {
     if (this.overdraft?.waiter !== waiter) return
     this.overdraft = null
     if (this.exhausted) this.grantNextOverdraft(false)
   }
 
-  /** A dead connection cannot be detected without reading from it, so each one reads once more. */
+  /** Lets each waiting connection read once more, because only reading can reveal a dead connection. */
   private probe(): void {
     for (const waiter of this.waiters) {
       if (!waiter.wantsToRead) continue
@@ -141,7 +148,10 @@ export class RequestBudget {
     }
   }
 
-  /** `isCheck`: the whole time until the next check is left. */
+  /**
+   * Lets the next waiter exceed the budget. `isCheck` is true during the periodic check, when the waiter has a full
+   * interval in which to make progress.
+   */
   private grantNextOverdraft(isCheck: boolean): void {
     for (const waiter of this.waiters) {
       if (!waiter.wantsToRead) continue

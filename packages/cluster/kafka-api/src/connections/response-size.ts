@@ -5,9 +5,9 @@ const MAX_RESPONSE_BYTES = 64 * 1024 * 1024
 
 /** Counts the size of a response while its items are collected, because a short request can produce a large response. */
 export class ResponseSize {
-  /** An item did not fit, so later ones are left out too. */
+  /** True once an item did not fit. All later items are then left out too. */
   isReached = false
-  /** The limit is lower than usual, so the full response may fit a little later. */
+  /** True if the limit is temporarily lowered, in which case the full response may fit a little later. */
   readonly isReduced: boolean
   private readonly limit: number
   private bytes = 0

@@ -12,7 +12,10 @@ import { NO_AUTH_BYTES, type SaslExchange, type SaslStep } from '../authenticati
 import type { Mechanism } from '../authentication/settings.ts'
 import { Exchange, type ClientConnection, type SaslHandler } from './exchange.ts'
 
-/** A client that has not authenticated after this many checks is disconnected. They run once a second, except during a process pause. */
+/**
+ * A client that has not authenticated after this many checks is disconnected. Checks run once per second, so process
+ * pauses do not count.
+ */
 const MAX_CHECKS = 30
 
 const KERBEROS = 'Kerberos is not supported: clients can use SCRAM-SHA-512 or OAUTHBEARER instead'
@@ -41,10 +44,10 @@ export class SaslSession implements SaslHandler {
   private readonly connection: SaslConnection
   private readonly host: SaslSessionHost
   private checks = 0
-  /** Null before the handshake, and after authentication. */
+  /** The SASL exchange in progress, or null before the handshake and after authentication. */
   private exchange: SaslExchange | null = null
   private mechanism = ''
-  /** After a handshake of version 0 the messages of the mechanism are frames without a header. */
+  /** True after a version 0 handshake, when SASL messages are sent as raw frames without a request header. */
   private rawTokens = false
   private isRefused = false
   private isAuthenticated = false
@@ -68,18 +71,18 @@ export class SaslSession implements SaslHandler {
     if (apiKey === SaslHandshakeApi.key || apiKey === SaslAuthenticateApi.key) return true
     if (!this.isAuthenticated && apiKey !== ApiVersionsApi.key)
       return this.close('login-missing', 'the client did not authenticate')
-    // Requests that arrived in time are served, however long the node has held them back.
+    // Serve requests that arrived before the session expired, however long the node has delayed them.
     if (this.connection.arrivedUs <= this.expiresUs) return true
     return this.close('login-expired', 'the SASL session expired, and the client did not re-authenticate')
   }
 
-  /** Called every second. */
+  /** Disconnects a client that has not authenticated in time. Called every second. */
   checkTimeout(): void {
     if (this.isAuthenticated || this.isRefused || ++this.checks <= MAX_CHECKS) return
     this.close('login-missing', `the client did not authenticate within ${MAX_CHECKS} seconds`)
   }
 
-  /** The connection is closed. */
+  /** Called when the connection closes. */
   stop(): void {
     this.delay?.cancel()
   }
@@ -102,7 +105,7 @@ export class SaslSession implements SaslHandler {
     exchange.respond({ errorCode: ErrorCode.NONE, mechanisms })
   }
 
-  /** Later requests of the connection wait until the message is checked. */
+  /** Handles a SASL message. Later requests on the connection wait until it has been verified. */
   authenticate(
     request: Exchange<SaslAuthenticateResponse>,
     message: Uint8Array,

@@ -7,7 +7,7 @@ export const SLICE_US = 10_000
 interface Work<T> {
   readonly items: readonly T[]
   take(item: T, at: number): void
-  /** All items were processed. */
+  /** Called after all items have been processed. */
   done(): void
 }
 

@@ -34,7 +34,10 @@ function withAuthorizer<Request, Response>(
   }
 }
 
-/** A filter that names a resource is only compared with the ACLs of that resource. */
+/**
+ * Whether the filters need too many comparisons. A filter that names a resource is compared only with that resource's
+ * ACLs.
+ */
 function isTooExpensive({ filters }: DeleteAclsRequest, acls: Acls): boolean {
   let comparisons = 0
   return filters.some(({ resourceTypeFilter: type, resourceNameFilter: name }) => {

@@ -54,7 +54,7 @@ export function createPartitionsError(
   return { throttleTimeMs: 0, results: topics.map(({ name }) => ({ name, ...error })) }
 }
 
-/** For AlterConfigs and IncrementalAlterConfigs. */
+/** Builds the error response for AlterConfigs and IncrementalAlterConfigs. */
 export function alterConfigsError(
   { resources }: { readonly resources: readonly Pick<AlterConfigsRequest['resources'][number], ResourceKey>[] },
   error: ForwardingError,
@@ -81,7 +81,7 @@ export function electLeadersError(
   }
 }
 
-/** Names each partition too, because the Java client reads the error only from them. */
+/** Repeats the error for each partition, because the Java client reads only per-partition errors. */
 export function alterPartitionReassignmentsError(
   { allowReplicationFactorChange, topics }: AlterPartitionReassignmentsRequest,
   error: ForwardingError,
@@ -115,7 +115,7 @@ export function alterClientQuotasError(
   return { throttleTimeMs: 0, entries: entries.map(({ entity }) => ({ entity, ...error })) }
 }
 
-/** Each user once, as in the response of the controller. */
+/** Lists each user once, as the controller's response does. */
 export function alterUserScramCredentialsError(
   { deletions, upsertions }: AlterUserScramCredentialsRequest,
   error: ForwardingError,

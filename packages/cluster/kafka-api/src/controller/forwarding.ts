@@ -3,7 +3,7 @@ import { CreatePartitionsApi, CreateTopicsApi, DeleteTopicsApi } from '@millrace
 import { principalText } from '@millrace/security'
 import type { Handler } from '../handler-deps.ts'
 
-/** For requests that have no timeout of their own. */
+/** The timeout for requests that do not carry their own. */
 const DEFAULT_TIMEOUT_MS = 30_000
 const MAX_TIMEOUT_MS = 300_000
 
@@ -68,7 +68,10 @@ function firstInt32({ buffer, byteOffset }: Uint8Array): number {
   return new DataView(buffer, byteOffset).getInt32(0)
 }
 
-/** A request with a timeout of 0 waits for the decision, too: librdkafka takes its REQUEST_TIMED_OUT for success, and would hide a rejection. */
+/**
+ * Returns how long to wait for the controller. A request with a timeout of 0 waits too, because librdkafka would treat
+ * REQUEST_TIMED_OUT as success and hide a rejection.
+ */
 function requestTimeoutMs(request: unknown): number {
   const { timeoutMs = 0 } = request as { readonly timeoutMs?: number }
   return timeoutMs > 0 ? timeoutMs : DEFAULT_TIMEOUT_MS

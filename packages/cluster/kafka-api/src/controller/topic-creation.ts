@@ -25,7 +25,7 @@ import type { EffectiveSettings } from '../settings/effective-settings.ts'
 
 const CREATE_TOPICS_VERSION = CreateTopicsApi.versions[1]
 const TIMEOUT_MS = 10_000
-/** Topics that are being created at a time. This bounds what a client can start by asking for topics. */
+/** The maximum number of topics being auto-created at once. It bounds the work that Metadata requests can trigger. */
 const MAX_TOPICS = 1000
 
 /**
@@ -47,8 +47,9 @@ export class TopicCreation {
   }
 
   /**
-   * Whether a request for a missing topic creates it. A schedule topic depends only on its target. Clients ask for it without `allowAutoTopicCreation`,
-   * because another broker would create an ordinary topic, which nobody serves.
+   * Whether a request for a missing topic creates it. For a schedule topic, that depends only on its target topic.
+   * Clients request schedule topics without `allowAutoTopicCreation`, because a broker without scheduling would create
+   * an ordinary topic whose records are never delivered.
    */
   applies(name: string, { allowAutoTopicCreation }: MetadataRequest): boolean {
     const target = scheduleTarget(name)
@@ -60,9 +61,9 @@ export class TopicCreation {
   }
 
   /**
-   * The error for a topic that does not exist; LEADER_NOT_AVAILABLE when it can be created. All registered brokers
-   * count toward the replication factor, stopped ones too: they create their replicas when they are back. Internal topics
-   * are created by their coordinators.
+   * Returns the error for a missing topic, which is LEADER_NOT_AVAILABLE if the topic can be created. Stopped brokers
+   * count toward the replication factor, because they create their replicas when they return. Internal topics are left
+   * to their coordinators.
    */
   errorFor(name: string): ErrorCode {
     if (isInternalTopic(name)) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
@@ -101,7 +102,10 @@ export class TopicCreation {
     })
   }
 
-  /** A schedule topic is as durable as its target. Other topics get the defaults of the brokers, for which -1 stands. */
+  /**
+   * Builds a topic's CreateTopics entry. A schedule topic is made as durable as its target. Other topics use -1, which
+   * selects the broker defaults.
+   */
   private newTopic(name: string): CreateTopicsRequest['topics'][number] {
     const target = scheduleTarget(name)
     if (target === null) return { name, numPartitions: -1, replicationFactor: -1, assignments: [], configs: [] }
@@ -119,7 +123,7 @@ export class TopicCreation {
     }
   }
 
-  /** The client does not learn the reason: it gets LEADER_NOT_AVAILABLE, and retries. */
+  /** Logs why topics were not created. The client never sees the reason, only LEADER_NOT_AVAILABLE, and retries. */
   private logRefusals({ topics }: CreateTopicsResponse, clientId: string | null): void {
     for (const { name, errorCode, errorMessage } of topics) {
       if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) continue

@@ -1,10 +1,10 @@
 import { type Clock, LIMITS, trackRetained } from '@millrace/base'
 
-/** A buffer holds one piece of a partition, and the part of an index interval that is read before it. */
+/** The buffer size: one read from a partition, plus the extra bytes read from the preceding index entry onwards. */
 export const bufferBytes = (): number => Math.ceil(LIMITS.fetchPieceBytes * (1 + 1 / 16))
 /** The size of a buffer in production. */
 export const BUFFER_BYTES: number = bufferBytes()
-/** A buffer that is borrowed for longer belongs to a slow client, which keeps it. */
+/** After this time, the pool assumes that a borrowed buffer is held by a slow client, and gives it up. */
 const MAX_LOAN_US = 2_000_000
 /** Buffers that were not needed for this long are freed. */
 const IDLE_US = 10_000_000
@@ -62,7 +62,7 @@ export class BufferPool {
     return buffer
   }
 
-  /** Call it when nothing reads from or writes to the buffer any more. */
+  /** Returns a buffer to the pool. Nothing may read or write it afterwards. */
   release(buffer: Uint8Array): void {
     if (!this.borrowed.delete(buffer)) return
     this.onReturn?.(buffer)

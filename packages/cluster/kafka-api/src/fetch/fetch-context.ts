@@ -9,8 +9,8 @@ import { type FetchSession, type SessionFetch, SessionPartition } from './fetch-
 
 const NO_SESSION = 0
 /**
- * A request with one of these epochs names all its partitions. The final one closes its session, the initial one also
- * asks for a new one.
+ * The session epochs of full fetch requests. The final epoch closes the current session, and the initial epoch also
+ * requests a new one.
  */
 const FINAL_EPOCH = -1
 const INITIAL_EPOCH = 0
@@ -24,13 +24,13 @@ export interface FetchContents {
 /** Which partitions a fetch reads, and which of them the response contains. */
 export interface FetchContext {
   readonly partitions: readonly FetchPartition[]
-  /** Call it once, when everything is read. */
+  /** Returns the contents of the response. Call it once, after all reads have finished. */
   contents(): FetchContents
-  /** The same for a client that has to wait first: nothing is sent, so the session does not change. */
+  /** Returns the empty contents for a throttled client, leaving the session unchanged. */
   throttledContents(): FetchContents
   /** Lets a newer request of the same session interrupt this fetch. */
   started(fetch: SessionFetch): void
-  /** The response is encoded, or the client has disconnected. */
+  /** Called when the response has been encoded or the client has disconnected. */
   ended(): void
 }
 
@@ -42,9 +42,9 @@ export interface FetchContextInit {
 }
 
 /**
- * Finds or creates the context of a request, with the checks in the same order as in Kafka. A request that names all
- * its partitions closes the session that it names. Any other request needs an existing session, its current epoch, and
- * the same way to name topics; otherwise the result is the error of the whole response.
+ * Finds or creates a request's fetch context, checking in the same order as Kafka. A full request closes the session
+ * that it names. An incremental request needs an existing session, its current epoch, and the same use of topic ids or
+ * names. Otherwise, this returns the top-level error.
  */
 export function newFetchContext(init: FetchContextInit): FetchContext | ErrorCode {
   const { deps, version, request } = init
@@ -73,7 +73,7 @@ export function newFetchContext(init: FetchContextInit): FetchContext | ErrorCod
   return new IncrementalFetch(init, session)
 }
 
-/** The request names all partitions, and the response contains all of them. */
+/** A fetch without a session. Both the request and the response list all partitions. */
 class SessionlessFetch implements FetchContext {
   readonly partitions: FetchPartition[] = []
   protected readonly topics: { name: string; readonly id: Uuid; readonly partitions: FetchPartition[] }[] = []
@@ -180,7 +180,7 @@ function findReplica(
 ): Replica | ErrorCode {
   const { replicas, image } = deps.broker
   if (byId && topic.name === '') topic.name = image.topics.get(topic.id)?.name ?? ''
-  // An id that is unknown reveals nothing.
+  // An unknown topic id needs no authorization, because its error reveals nothing.
   const denied = topic.name === '' ? ErrorCode.NONE : (topicError?.(topic.name) ?? ErrorCode.NONE)
   if (denied !== ErrorCode.NONE) return denied
   if (!byId) return replicas.find(topic.name, partition)

@@ -8,14 +8,14 @@ export const maxResponseBytes = (): number => LIMITS.buffersPerFetch * LIMITS.fe
 const ALIGNMENT = 64
 
 /**
- * The memory for the records of one fetch response. Small reads share a buffer of the pool. The buffers are returned as
- * soon as the response is in the kernel or the client has disconnected, but never while a read writes to them. So
- * is what the fetch has borrowed from the tail cache.
+ * The memory for the records of one fetch response. Small reads share a pooled buffer. Pooled buffers and memory
+ * borrowed from the tail cache are returned once the kernel has the response or the client has disconnected, but never
+ * while a read is in progress.
  */
 export class FetchMemory implements ReadMemory {
   private readonly pool: BufferPool
   private buffers: Uint8Array[] = []
-  /** Each releases memory that was borrowed from the tail cache. */
+  /** Callbacks that release the memory borrowed from the tail cache. */
   private loans: (() => void)[] = []
   /** How much of the last buffer is taken. */
   private usedBytes = 0
@@ -48,7 +48,7 @@ export class FetchMemory implements ReadMemory {
     this.loans.push(release)
   }
 
-  /** A read writes to this memory until `readEnded`. */
+  /** Marks a read as writing to this memory until `readEnded` is called. */
   readStarted(): void {
     this.activeReads++
   }
@@ -58,7 +58,10 @@ export class FetchMemory implements ReadMemory {
     if (this.released) this.returnBuffers()
   }
 
-  /** A read was abandoned while the disk may still write to this memory. So none of it is reused: the pool replaces buffers that are not returned. */
+  /**
+   * Prevents reuse of this memory, because the disk may still write to it for an abandoned read. The pool replaces
+   * buffers that are not returned.
+   */
   abandon(): void {
     this.isAbandoned = true
   }
@@ -68,7 +71,7 @@ export class FetchMemory implements ReadMemory {
     this.returnBuffers()
   }
 
-  /** The response was written, or never will be. */
+  /** Releases the memory after the response has been written or dropped. */
   release(): void {
     this.released = true
     this.returnBuffers()

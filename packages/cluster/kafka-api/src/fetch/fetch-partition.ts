@@ -22,14 +22,14 @@ export interface PartitionFetch {
 /** What applies to all partitions of one fetch. */
 export interface FetchOptions {
   readonly isolation: 0 | 1
-  /** Only the leader may serve the request: clients can read from followers since version 11. */
+  /** Whether only the leader may serve the request. Clients can read from followers from version 11. */
   readonly leaderOnly: boolean
   readonly hasRack: boolean
-  /** Chooses the replica to read from; null: always this one. */
+  /** Chooses the replica that the client should read from. If null, the local replica is always used. */
   readonly selector: ReplicaSelector | null
-  /** The request names topics by id. */
+  /** Whether the request identifies topics by id. */
   readonly byId: boolean
-  /** The error for a topic that the client may not read; null: it may read all. */
+  /** Returns the authorization error for a topic. Null if the client may read all topics. */
   readonly topicError: TopicError | null
 }
 
@@ -48,17 +48,17 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   parts: readonly Uint8Array[] = NO_PARTS
   aborted: readonly AbortedRange[] = NONE_ABORTED
   bytes = 0
-  /** Some of the records were read from a file, because they are too old for the tail cache. */
+  /** Whether some records were read from a file because they were too old for the tail cache. */
   isFromFile = false
   /** Bytes that can be read now, at most the requested limit. */
   availableBytes = 0
-  /** The share of the response that this partition has got. */
+  /** This partition's share of the response size. */
   maxBytes = 0
-  /** The first batch is returned even when it is larger than `maxBytes`. */
+  /** Whether the first batch is returned even if it is larger than `maxBytes`. */
   mayExceedLimit = false
   /** Where the next read starts. */
   nextOffset = -1
-  /** The last skipped batch, while only batches without records were read. */
+  /** The last empty batch that was skipped. Kept only until a batch with records is read. */
   private skipped: Uint8Array | null = null
   private readonly readLimits: Mutable<ReadLimits> = {
     maxBytes: 0,
@@ -70,7 +70,10 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
     selector: null,
   }
   private byId = false
-  /** The revision of the replica at which the client had read everything; null if it has not. Most partitions of a large session have. */
+  /**
+   * The replica revision at which the client was caught up, or null if it is behind. It saves rechecking idle
+   * partitions, which are the majority in a large session.
+   */
   private idleRevision: number | null = null
 
   constructor(requested: RequestedPartition) {
@@ -90,7 +93,7 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
     return this.error !== ErrorCode.NONE || this.diverging !== null || this.preferredReplica >= 0
   }
 
-  /** What the next fetch reads. */
+  /** Sets the offset and limits for the next fetch. */
   setRequest(requested: RequestedPartition): void {
     this.offset = requested.fetchOffset
     this.idleRevision = null
@@ -142,7 +145,7 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
     const bytes = continuesAfterSkipped ? this.availableFrom(this.nextOffset) : state.availableBytes
     this.availableBytes = Math.min(bytes, this.maxAvailableBytes)
     const isAtEnd = this.offset === state.highWatermark && this.offset === state.lastStableOffset
-    // A selector also looks at other brokers, which can change while the replica does not.
+    // Never treat the partition as idle with a selector, whose choice also depends on the state of other brokers.
     this.idleRevision = isAtEnd && !this.needsResponse && this.limits.selector === null ? revision : null
   }
 
@@ -182,8 +185,9 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   }
 
   /**
-   * Whether the slice may follow the records so far. It must know their unfinished aborted transactions: a restore or an unclean election may have
-   * lost the marker, without which a client would skip the producer's records for the rest of the response.
+   * Whether the slice may be appended to the records read so far. It must list every aborted transaction that is still
+   * open in those records. A restore or an unclean election may have lost the abort marker, and the client would then
+   * skip that producer's records for the rest of the response.
    */
   isContinuedBy({ bytes, aborted = NONE_ABORTED }: ReplicaSlice): boolean {
     if (bytes > this.remainingBytes) return false
@@ -216,8 +220,8 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   }
 
   /**
-   * When no records follow the skipped batches, returns the last of these. It lets clients advance that look at the
-   * offsets of batches.
+   * Adds the last skipped empty batch to a response that has no records, so that clients that track batch offsets can
+   * advance.
    */
   addSkippedBatch(): void {
     const { skipped } = this
@@ -243,7 +247,10 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
     return this.nextOffset < this.highWatermark && this.availableFrom(this.nextOffset) > 0
   }
 
-  /** `lastFetchedEpoch` belongs to the offset that the client sent, so it is not compared at another one. */
+  /**
+   * Returns the bytes available from `offset`. It skips the `lastFetchedEpoch` check, which is valid only at the offset
+   * that the client sent.
+   */
   private availableFrom(offset: number): number {
     const limits = { ...this.limits, lastFetchedEpoch: -1, selector: null }
     const state = this.replica?.fetchState(offset, limits)
@@ -256,8 +263,9 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
 }
 
 /**
- * A transaction that two slices have is listed once, or librdkafka would skip the producer's next one. Its marker identifies it, since a
- * replica may know only the part in its local log.
+ * Merges two slices' aborted transactions without duplicates, which would make librdkafka skip the producer's next
+ * transaction. Transactions are matched by their marker, because a replica may know only the part that is in its local
+ * log.
  */
 function mergeAborted(earlier: readonly AbortedRange[], later: readonly AbortedRange[]): readonly AbortedRange[] {
   if (earlier.length === 0) return later
@@ -275,6 +283,6 @@ function lastEmptyBatch({ parts }: LogSlice): Uint8Array | null {
       if (recordCount(part, at) > 0) return null
       last = part.subarray(at, at + batchBytes(part, at))
     }
-  // Not a view, because the memory of the read is reused.
+  // Return a copy, because the read buffer is reused.
   return last === null ? null : new Uint8Array(last)
 }

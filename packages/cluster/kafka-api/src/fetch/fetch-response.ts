@@ -9,30 +9,29 @@ import type { ClientEndpoint } from '../cluster/endpoints.ts'
 export interface FetchedPartition {
   readonly index: number
   readonly error: ErrorCode
-  /** The next three are -1 when there is an error. */
+  /** The high watermark, last stable offset and log start offset are all -1 if there is an error. */
   readonly highWatermark: number
   readonly lastStableOffset: number
   readonly logStart: number
   /** Where the client's log and this one diverge; null when they do not, or the client did not ask. */
   readonly diverging: EpochEnd | null
-  /** The in-sync replica that the client should read from; -1: this one. */
+  /** The in-sync replica that the client should read from, or -1 to stay on this broker. */
   readonly preferredReplica: number
   /** Whole batches as they are stored. */
   readonly parts: readonly Uint8Array[]
-  /** Only for `read_committed`. */
+  /** The aborted transactions, for `read_committed` fetches only. */
   readonly aborted: readonly AbortedRange[]
   readonly bytes: number
 }
 
 export interface FetchedTopic {
-  /** Sent up to version 12. */
+  /** The topic name, sent up to version 12. */
   readonly name: string
-  /** Sent from version 13 on. */
+  /** The topic id, sent from version 13. */
   readonly id: Uuid
   readonly partitions: readonly FetchedPartition[]
 }
 
-/** The current leader of a partition. */
 export interface CurrentLeader {
   readonly leaderId: number
   readonly leaderEpoch: number
@@ -44,13 +43,13 @@ export interface FetchResult {
   readonly error: ErrorCode
   /** The throttle time before the client's next request. */
   readonly throttleTimeMs: number
-  /** 0: no session. */
+  /** The fetch session id, or 0 if there is no session. */
   readonly sessionId: number
   readonly readCommitted: boolean
   readonly topics: readonly FetchedTopic[]
   /** The leaders of partitions that this broker does not lead, from version 16 on. */
   readonly leaders: ReadonlyMap<FetchedPartition, CurrentLeader>
-  /** The addresses of these leaders. */
+  /** The addresses of the brokers in `leaders`. */
   readonly endpoints: readonly ClientEndpoint[]
 }
 
@@ -62,9 +61,8 @@ const FLEXIBLE_SINCE = FetchApi.flexible ?? 0
 const uuidCodec = uuid.bind({ version: 0, flexible: true, tagged: false })
 
 /**
- * Encodes a Fetch response frame as parts. It is written field by field, and not by the declaration of the message,
- * because the records of a partition are several slices of the log, which are sent without a copy. A test compares both
- * encodings.
+ * Encodes a Fetch response as a list of buffers. It is written by hand, not from the message schema, so that log slices
+ * can be sent without copying. A test checks that both encodings agree.
  */
 export function encodeFetchResponse(result: FetchResult): Uint8Array[] {
   const { version } = result
@@ -97,7 +95,7 @@ function writePartition(writer: Writer, partition: FetchedPartition, result: Fet
   writer.int64(partition.highWatermark)
   writer.int64(partition.lastStableOffset)
   if (version >= 5) writer.int64(partition.logStart)
-  // Null for read_uncommitted.
+  // The list of aborted transactions is null for read_uncommitted.
   if (result.readCommitted) writeAborted(writer, partition.aborted, flexible)
   else if (flexible) writer.uvarint(0)
   else writer.int32(-1)

@@ -3,8 +3,8 @@ import { type Clock, LIMITS, type Random } from '@millrace/base'
 import { FetchSession } from './fetch-session.ts'
 
 /**
- * A session that was not used for this long can be evicted by any new one; one that exists for this long, by a larger
- * one.
+ * A session that has been idle this long can be evicted by any new session. An active session of this age can be
+ * evicted only by a larger one.
  */
 const EVICTION_US = 120_000_000
 const MAX_ID = 0x7fff_ffff
@@ -21,16 +21,16 @@ export interface SessionRequest {
 }
 
 /**
- * The fetch sessions of a broker, with Kafka's rules: their number is limited. When all slots are taken, a new session
- * replaces the least recently used one if that was idle for two minutes, or else a smaller one that exists for two
- * minutes. Otherwise no session is created.
+ * A broker's fetch sessions, limited and evicted by Kafka's rules. When all slots are taken, a new session replaces the
+ * least recently used session if that has been idle for two minutes, or else a smaller session that is at least two
+ * minutes old. Otherwise no session is created.
  */
 export class FetchSessionCache {
   private readonly clock: Clock
   private readonly random: Random
   private readonly slots: number
   private readonly maxPartitions: number
-  /** The least recently used session first. */
+  /** The sessions by id, least recently used first. */
   private readonly sessions = new Map<number, FetchSession>()
   /** How many partitions of each session are included in `partitionCount`. */
   private readonly counted = new Map<FetchSession, number>()
@@ -70,12 +70,12 @@ export class FetchSessionCache {
     return session
   }
 
-  /** Whether sessions may get this many more partitions. */
+  /** Whether the cache has room for this many more partitions. */
   hasCapacityFor(partitions: number): boolean {
     return this.partitionCount + partitions <= this.maxPartitions
   }
 
-  /** The session was used, and its size may have changed. */
+  /** Marks the session as recently used, and recounts its partitions. */
   touch(session: FetchSession): void {
     session.lastUsedUs = this.clock.monotonicUs()
     if (!this.sessions.delete(session.id)) return
@@ -106,7 +106,7 @@ export class FetchSessionCache {
     return null
   }
 
-  /** The smallest of the sessions that are old enough and have fewer partitions. */
+  /** Returns the smallest session that is old enough to evict and has fewer than `partitions` partitions. */
   private smallerSession(partitions: number, now: number): FetchSession | null {
     let found: FetchSession | null = null
     for (const session of this.sessions.values()) {

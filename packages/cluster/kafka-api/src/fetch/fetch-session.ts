@@ -25,15 +25,15 @@ export class SessionPartition extends FetchPartition {
     this.topic = topic
   }
 
-  /** A response contained this state of the partition. */
+  /** Records the partition state that a response has sent to the client. */
   markSent({ highWatermark, logStart, diverging }: FetchPartition): void {
     this.sentHighWatermark = diverging === null ? highWatermark : -1
     this.sentLogStart = logStart
   }
 
   /**
-   * Whether the next response must include the partition because something has changed; it then is treated as sent. An
-   * error resets the known high watermark, so that the end of the error is reported too.
+   * Returns whether the partition has changed and must be in the next response, and marks it as sent. An error resets
+   * the sent high watermark, so that recovery from the error is reported too.
    */
   takeChange(): boolean {
     const changed =
@@ -50,14 +50,13 @@ export class SessionPartition extends FetchPartition {
 
 /** The fetch that currently uses a session. */
 export interface SessionFetch {
-  /** A newer request of the session has arrived: responds with INVALID_FETCH_SESSION_EPOCH. */
+  /** Fails the fetch with INVALID_FETCH_SESSION_EPOCH, because a newer request for the session has arrived. */
   interrupt(): void
 }
 
 /**
- * The partitions that one client fetches repeatedly (KIP-227), so that requests and responses contain only
- * changes. Fetches read into the partition objects of the session and wait with them, so a waiting fetch allocates
- * nothing per partition.
+ * The partitions that one client fetches repeatedly (KIP-227), so that requests and responses carry only changes.
+ * Fetches reuse the session's partition objects, so a waiting fetch allocates nothing per partition.
  */
 export class FetchSession {
   readonly id: number
@@ -68,7 +67,7 @@ export class FetchSession {
   lastUsedUs: number
   currentFetch: SessionFetch | null = null
   private readonly topics = new Map<string, { topic: SessionTopic; partitions: Map<number, SessionPartition> }>()
-  /** In the order in which they are read. A partition that returned records moves to the end. */
+  /** The partitions in read order. A partition that returned records moves to the end. */
   private order: SessionPartition[] = []
 
   constructor(id: number, usesTopicIds: boolean, nowUs: number) {
@@ -117,10 +116,10 @@ export class FetchSession {
     if (removed.size > 0) this.order = this.order.filter((partition) => !removed.has(partition))
   }
 
-  /** The full response with which the session begins contained these partitions. */
+  /** Records the partition states that were sent in the session's initial full response. */
   markAllSent(partitions: readonly FetchPartition[]): void {
     let at = 0
-    // The numbers differ when the request named a partition twice.
+    // The lengths differ if the request listed a partition twice.
     const sameOrder = partitions.length === this.order.length
     for (const one of this.order) {
       const sent = sameOrder ? partitions[at++] : undefined
@@ -133,7 +132,7 @@ export class FetchSession {
   }
 
   /**
-   * The current fetch has completed. Partitions that returned records are read last next time, so that a busy one does not
+   * Ends the current fetch. Partitions that returned records are read last next time, so that a busy partition does not
    * starve the others.
    */
   endFetch(): void {

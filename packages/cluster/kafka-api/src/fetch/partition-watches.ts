@@ -1,9 +1,6 @@
 import type { Replica } from '@millrace/broker'
 
-/**
- * An unused watch is removed after this time. Until then a fetch that returns needs no new registration with the
- * replica.
- */
+/** How long an unused watch is kept. Keeping it saves the next fetch from registering with the replica again. */
 const IDLE_US = 20_000_000
 
 /**
@@ -16,8 +13,8 @@ export abstract class PartitionWaiter {
   /** @internal */ next: PartitionWaiter | null = null
 
   /**
-   * The high watermark, log start or leadership has changed. Must not call `stopWaiting`; do that at the end of the
-   * turn.
+   * Called when the high watermark, log start or leadership changes. It must not call `stopWaiting`, which has to wait
+   * until the end of the turn.
    */
   abstract partitionChanged(): void
 
@@ -29,7 +26,7 @@ export abstract class PartitionWaiter {
 /** All waiters of one replica, which share a single registration with it. */
 class Watch {
   readonly unregister: () => void
-  /** When `removeIdle` first found it empty; null if it was used since. */
+  /** When `removeIdle` first found this watch empty, or null if it has been used since. */
   emptySinceUs: number | null = null
   private first: PartitionWaiter | null = null
 

@@ -11,15 +11,15 @@ export interface PendingFetchInit {
   readonly maxWaitMs: number
   readonly minBytes: number
   readonly maxBytes: number
-  /** In the order in which they are read. */
+  /** The partitions, in read order. */
   readonly partitions: readonly FetchPartition[]
-  /** Where the records are read to. The owner of the response releases it. */
+  /** The memory that the records are read into. The owner of the response releases it. */
   readonly memory: FetchMemory
-  /** Everything is read. Called once, unless the fetch is cancelled. */
+  /** Called once when all reads have finished, unless the fetch is cancelled. */
   done(): void
   /** Runs callbacks on behalf of the client: an error closes its connection. */
   guard(run: () => void): void
-  /** A callback failed that could not run in `guard`. */
+  /** Reports an error from a callback that could not run inside `guard`. */
   failed(error: unknown): void
 }
 
@@ -27,23 +27,23 @@ export interface PendingFetchInit {
 type State = 'new' | 'waiting' | 'ready' | 'reading' | 'ended'
 
 /**
- * A fetch from its start until everything is read. While fewer than `min.bytes` are available it waits: in the timing
- * wheel for its timeout, and in the watches of its partitions. When a partition changes, only that one is checked
- * again, and everything that changed in one turn is read together at the end of the turn. Batches without records,
- * which compaction leaves, do not count as a result: the fetch continues reading after them, and waits again when nothing
+ * A fetch in progress. While fewer than `min.bytes` are available, it waits for its timeout or for its partitions to
+ * change. Only changed partitions are rechecked, and all changes of one event loop turn are read together at its end.
+ *
+ * Empty batches left by compaction do not count as a result. The fetch reads past them, and waits again if nothing
  * follows.
  */
 export class PendingFetch extends Deadline implements PartitionFetch {
   private readonly deps: HandlerDeps
   private readonly init: PendingFetchInit
-  /** When it last stopped waiting for records; 0 if it has not waited. */
+  /** When the fetch last stopped waiting for records, or 0 if it has not waited. */
   waitedUntilUs = 0
   private state: State = 'new'
   /** How many bytes must be available before the fetch reads. */
   private wantedBytes = 0
   private deadlineUs = 0
   private availableBytes = 0
-  /** Some partition must be reported at once: it has an error, or another replica to read from. */
+  /** Whether a partition needs an immediate response, because it has an error or a preferred read replica. */
   private needsResponse = false
   private remainingBytes = 0
   /** The bytes charged to the response budget while this fetch reads. */
@@ -52,12 +52,12 @@ export class PendingFetch extends Deadline implements PartitionFetch {
   /** Whether a partition has already been allowed to exceed the limits with its first batch. */
   private firstBatchGiven = false
   /**
-   * The first batch of a later partition when it is larger than its limit. It is returned if nothing else was found.
+   * A later partition's first batch that exceeded its size limit. It is returned only if the fetch finds nothing else.
    */
   private oversized: { partition: FetchPartition; slice: ReplicaSlice } | null = null
   /** Whether batches without records were skipped since the last `refresh`. */
   private skippedBatches = false
-  /** Whether a read has failed since the shares of the response were given out. */
+  /** Whether a read has failed since the response size was divided among the partitions. */
   private hasFailedRead = false
   /** The partitions whose read from the remote tier has failed. */
   private unavailable: FetchPartition[] | null = null
@@ -83,7 +83,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
     else this.wait(maxWaitMs)
   }
 
-  /** The client has disconnected, or a newer request of its session has arrived. */
+  /** Cancels the fetch when the client disconnects or a newer request for its session arrives. */
   abort(): void {
     if (this.state === 'waiting' || this.state === 'ready') this.stopWaiting()
     this.releaseBudget()
@@ -94,7 +94,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
     if (this.state === 'waiting') this.init.guard(() => this.stopWaitingAndRead())
   }
 
-  /** Other fetches are notified after this one, so it must not throw. */
+  /** Rechecks a changed partition. It must not throw, because other fetches are notified after this one. */
   partitionChanged(partition: FetchPartition): void {
     if (this.state !== 'waiting') return
     try {
@@ -182,7 +182,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
     this.activeReads++
     if (this.readPieces(partition)) {
       this.remainingBytes = Math.max(0, this.remainingBytes - partition.bytes)
-      // It returned nothing after all, so the next partition may exceed the limits.
+      // This partition returned nothing, so the next partition's first batch may exceed the limits instead.
       if (isFirst && partition.bytes === 0) this.firstBatchGiven = false
       this.activeReads--
     } else this.remainingBytes -= Math.min(maxBytes, partition.availableBytes)
@@ -212,10 +212,10 @@ export class PendingFetch extends Deadline implements PartitionFetch {
     }
   }
 
-  /** Returns true when it was the last piece of the partition. */
+  /** Adds the result of one read to the partition. Returns true if the partition needs no further reads. */
   private addPiece(partition: FetchPartition, error: IoError | null, slice: ReplicaSlice): boolean {
     const isFirstPiece = partition.bytes === 0
-    // The next fetch starts with this piece and reports its error.
+    // Return what was read so far. The next fetch starts at this piece and reports any error.
     if (!isFirstPiece && (error !== null || !partition.isContinuedBy(slice))) return true
     if (error !== null) {
       partition.fail(ErrorCode.KAFKA_STORAGE_ERROR)
@@ -255,7 +255,10 @@ export class PendingFetch extends Deadline implements PartitionFetch {
     this.init.done()
   }
 
-  /** kafkajs discards a whole response if one partition has an error, so an outage of the bucket would stop its local partitions, too. */
+  /**
+   * Clears the errors of failed remote reads. kafkajs discards the whole response if any partition has an error, so a
+   * bucket outage would otherwise also stall local partitions.
+   */
   private withholdRemoteErrors(): void {
     if (this.unavailable === null) return
     for (const partition of this.unavailable) {
@@ -265,8 +268,8 @@ export class PendingFetch extends Deadline implements PartitionFetch {
   }
 
   /**
-   * Gives the shares of unreadable partitions to the others, which would otherwise get nothing for as long as those come
-   * first. Returns false if there is nothing more to read.
+   * Gives the response space of unreadable partitions to the remaining partitions, which would otherwise starve behind
+   * them. Returns false if there is nothing more to read.
    */
   private continueAfterFailed(): boolean {
     if (!this.hasFailedRead) return false
@@ -280,8 +283,8 @@ export class PendingFetch extends Deadline implements PartitionFetch {
   }
 
   /**
-   * All batches so far had no records: continues reading, or waits for more. Returns false when the response must be sent
-   * without records.
+   * Reads on or waits again after finding only empty batches. Returns false if the response must be sent without
+   * records.
    */
   private continueAfterSkipped(): boolean {
     if (!this.skippedBatches || this.init.partitions.some(({ error }) => error !== ErrorCode.NONE)) return false

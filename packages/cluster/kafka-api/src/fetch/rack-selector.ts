@@ -15,8 +15,8 @@ export function selectorFor(deps: HandlerDeps, rack: string): ReplicaSelector | 
 }
 
 /**
- * Like Kafka's selector: the follower in the consumer's rack that has the most records; with equal logs, the one with
- * the largest id.
+ * Chooses the most caught-up follower in the consumer's rack, as Kafka's selector does. The highest broker id wins a
+ * tie.
  */
 class RackSelector implements ReplicaSelector {
   private readonly deps: HandlerDeps

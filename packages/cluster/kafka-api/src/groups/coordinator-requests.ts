@@ -6,17 +6,17 @@ import type { Exchange } from '../connections/exchange.ts'
 import { forEachSliced } from '../connections/time-slicing.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
 
-/** A request waits only for the coordinators of its first groups, so that each check is cheap. */
+/** The number of groups in a request that are checked for a starting coordinator. The limit keeps each check cheap. */
 const MAX_AWAITED_GROUPS = 100
 
-/** A request to the coordinator of one group, and how its outcome becomes a (part of the) response to the client. */
+/** A request to one group's coordinator, with the functions that turn its outcome into a client response. */
 export interface CoordinatorRequest<R, Result> {
   readonly groupId: string
   /** Wait some seconds while the coordinator loads, instead of failing at once. */
   readonly waitsForLoading?: boolean
-  /** The request may create a share group, so it waits briefly for the creation of `__share_group_state`. */
+  /** Set if the request may create a share group. It then waits briefly for `__share_group_state` to be created. */
   readonly needsShareState?: boolean
-  /** How much of the request the coordinator keeps. */
+  /** The number of bytes from the request that the coordinator retains. */
   readonly retainedBytes?: number
   request(reply: Reply<R>): GroupRequest
   toResponse(response: R): Result
@@ -39,13 +39,16 @@ export function callCoordinator<R, Response>(
 interface CoordinatorRequests<R, Result, Response> {
   readonly requests: readonly CoordinatorRequest<R, Result>[]
   respond(results: readonly Result[]): Response
-  /** The requests change the groups, so each outcome must be in the response, which is then about as long as the request. Default false. */
+  /**
+   * Set if the requests modify groups. The response size limit is then lifted, because every outcome must be reported
+   * and the response is about as small as the request. Defaults to false.
+   */
   readonly areChanges?: boolean
 }
 
 /**
- * Asks about several groups, which must be different ones. `respond` gets the results in the order of the requests once all have arrived. The
- * response size is limited: groups beyond it fail with COORDINATOR_LOAD_IN_PROGRESS, on which clients retry them.
+ * Sends requests for several distinct groups, and calls `respond` with all results in request order. Groups that exceed
+ * the response size limit fail with COORDINATOR_LOAD_IN_PROGRESS, so that clients retry them.
  */
 export function callCoordinators<R, Result, Response>(
   exchange: Exchange<Response>,
@@ -55,7 +58,7 @@ export function callCoordinators<R, Result, Response>(
   collectResults(exchange, { ...requests, done: (results) => exchange.respond(respond(results)) }, deps)
 }
 
-/** The same, for a handler that has more to do before it responds. */
+/** Like `callCoordinators`, but for a handler that has more to do before it responds. */
 export function collectResults<R, Result, Response>(
   exchange: Exchange<Response>,
   {
@@ -75,7 +78,7 @@ export function collectResults<R, Result, Response>(
   const countDown = (): void => {
     if (--missing === 0) done(results)
   }
-  // The coordinator calls this in a loop over several clients, so an error here must not reach it.
+  // Guard against exceptions, because the coordinator calls this in a loop that serves several clients.
   const complete = (at: number, result: () => Result): void =>
     exchange.connection.guard(() => {
       results[at] = result()

@@ -40,7 +40,10 @@ export function toAssignment(partitions: readonly NamedPartitions[]): Assignment
   }
 }
 
-/** Describing a group requires DESCRIBE on the topics that are assigned in it. Other subscribed topics are left out without it. */
+/**
+ * Describing a group requires DESCRIBE on its assigned topics. A denied topic that is only subscribed to is omitted
+ * from the response instead.
+ */
 export function describeAccess<Member extends { readonly subscribedTopicNames: readonly string[] }>(
   getAssignments: (member: Member) => readonly Assignment[],
 ): AccessRule<ShareGroupDescribeRequest, Described<Member>> {

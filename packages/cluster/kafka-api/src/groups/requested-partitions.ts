@@ -20,7 +20,7 @@ interface TopicWithPartitions<P> extends RequestedTopic {
   readonly partitions: readonly P[]
 }
 
-/** `error`: why there is no `found` topic. */
+/** A requested topic after lookup. If `found` is null, `error` says why. */
 interface FoundTopic<P> extends TopicWithPartitions<P> {
   readonly found: TopicImage | null
   readonly error: ErrorCode
@@ -46,12 +46,12 @@ export function unknownTopicError(key: TopicKey): ErrorCode {
   return key === 'name' ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : ErrorCode.UNKNOWN_TOPIC_ID
 }
 
-/** The entries of a request for each topic, because a client can name one several times. */
+/** Groups a request's entries by topic, because a client can list a topic several times. */
 export function entriesByTopic<T extends RequestedTopic>(topics: readonly T[]): readonly (readonly T[])[] {
   return [...Map.groupBy(topics, ({ topicId, name }) => `${topicId}/${name}`).values()]
 }
 
-/** Each topic and partition once, with its last entry in the request. Clients read the response into a map. */
+/** Removes duplicate topics and partitions, keeping the last entry, because clients read the response into a map. */
 function deduplicate<P extends RequestedPartition>(
   topics: readonly TopicWithPartitions<P>[],
 ): readonly TopicWithPartitions<P>[] {
@@ -67,9 +67,8 @@ function areDistinct(partitions: readonly RequestedPartition[]): boolean {
 }
 
 /**
- * The partitions that a request about committed offsets names. Only those that exist are passed on to the coordinator;
- * the others get their error here. A committed offset of a partition that does not exist would be worse than an error:
- * Kafka's tools cannot describe such a group.
+ * The partitions named by a request about committed offsets. Only existing partitions are passed to the coordinator,
+ * and the rest fail here. Kafka's tools cannot describe a group that has an offset for a nonexistent partition.
  */
 export class RequestedPartitions<P extends RequestedPartition> {
   private readonly topics: readonly FoundTopic<P>[]
@@ -84,7 +83,7 @@ export class RequestedPartitions<P extends RequestedPartition> {
     })
   }
 
-  /** What the coordinator is asked about, in the order of the request. */
+  /** The existing partitions, which are passed to the coordinator, in request order. */
   get existing(): readonly { readonly topic: TopicImage; readonly partitions: readonly P[] }[] {
     const topics: { readonly topic: TopicImage; readonly partitions: readonly P[] }[] = []
     for (const { found, partitions } of this.topics) {
@@ -94,7 +93,7 @@ export class RequestedPartitions<P extends RequestedPartition> {
     return topics
   }
 
-  /** Whether all exist that the client may use. */
+  /** Whether all requested partitions exist, ignoring topics that the client may not use. */
   get allExist(): boolean {
     return this.topics.every(
       ({ found, error, partitions }) =>

@@ -3,7 +3,7 @@ import { Operation, ResourceType } from '@millrace/security'
 import type { Exchange } from '../connections/exchange.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
 
-/** What the sender may describe, for the coordinator's assignor. */
+/** Tells the coordinator's assignor which topics the sender is authorized to describe. */
 export function topicAccess({ connection }: Exchange, { authorizer, isForNodes, broker }: HandlerDeps): TopicAccess {
   if (authorizer === null) return {}
   const { caller } = connection

@@ -47,7 +47,10 @@ const MAX_SYNC_BYTES: Readonly<Record<Codec, number>> = {
   lz4: 32 * 1024,
 }
 
-/** Multiplies `syncCompressedBytes`. zstd is several times as fast as gzip, and the other two use the main thread in any case. */
+/**
+ * Per-codec multipliers for `syncCompressedBytes`. zstd is several times faster than gzip, and snappy and lz4 run on
+ * the main thread anyway.
+ */
 const INLINE_FACTOR = { gzip: 1, zstd: 8, snappy: 16, lz4: 16 } as const
 
 /**
@@ -152,8 +155,9 @@ export class BatchValidator {
   }
 
   /**
-   * Returns the topic whose codec and size limit apply, or null if the partition has failed. Scheduled records are
-   * stored as their target would store them, which shows at the send whether they will fit.
+   * Checks records bound for a schedule topic. Returns the topic whose codec and size limit apply, or null if the
+   * partition has failed. Scheduled records use their target topic's settings, so an oversized record fails when it is
+   * sent and not when it is due.
    */
   private checkSchedule({ partition, batch, topic }: ProducedBatch, records: Uint8Array): TopicSettings | null {
     const target = scheduleTarget(partition.topic)
@@ -168,7 +172,7 @@ export class BatchValidator {
     return null
   }
 
-  /** Returns true if this continues on another thread. */
+  /** Compresses the records with the topic's codec. Returns true if the work continues on another thread. */
   private recompress({ partition, batch, topic, defer }: ProducedBatch, records: Uint8Array, stored: Codec): boolean {
     const take = (section: Uint8Array, packed: Uint8Array): void =>
       accept(partition, withRecords(batch, section, { packed, stored }), topic)
@@ -176,7 +180,7 @@ export class BatchValidator {
       take(records, compress(stored, records))
       return false
     }
-    // The next batch may be decompressed into the same memory.
+    // Copy decompressed records, because the next batch may be decompressed into the same buffer.
     const owned = codec(batch, 0) === 'none' ? records : new Uint8Array(records)
     this.deps.broker.world.compute.compress(stored, owned, (error, packed) =>
       defer(() => {
@@ -189,8 +193,8 @@ export class BatchValidator {
   }
 
   /**
-   * The records could not be decompressed: they are corrupt, or too large for the memory limit. In the second case the
-   * batch is stored unchecked, as in Kafka, unless the topic needs its records.
+   * Handles a batch that could not be decompressed. A corrupt batch fails. A batch that only exceeds the memory limit
+   * is stored unchecked, as in Kafka, unless the topic's settings require reading its records.
    */
   private acceptUnchecked({ partition, batch, topic }: ProducedBatch, { cause, message }: IoError): void {
     const isTooLarge = cause instanceof InvalidBatch && cause.code === ErrorCode.MESSAGE_TOO_LARGE
@@ -205,7 +209,10 @@ export class BatchValidator {
   }
 }
 
-/** The records of a batch, valid until the next call. Null when it is large, unusual or corrupt, which `Compute.inflate` tells apart. */
+/**
+ * Decompresses a batch on the main thread, into a buffer that is valid until the next call. Returns null for a large,
+ * unusual or corrupt batch, which is left to `Compute.inflate`.
+ */
 function decompressInline(batch: Uint8Array, maxBytes: number): Uint8Array | null {
   const current = codec(batch, 0) ?? 'none'
   if (current !== 'none' && batch.length > LIMITS.syncCompressedBytes * INLINE_FACTOR[current]) return null

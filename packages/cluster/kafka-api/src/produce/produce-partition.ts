@@ -10,15 +10,15 @@ const NO_RECORD_ERRORS: PartitionResponse['recordErrors'] = Object.freeze([])
 /** One partition of a Produce request: the records that arrived, the batch that is appended, and the result. */
 export class ProducePartition {
   readonly topic: string
-  /** Null if the request names the topic only by its name. */
+  /** The topic id, or null if the request identifies the topic by name. */
   readonly topicId: Uuid | null
   readonly index: number
-  /** What arrived; null once the batch is appended or rejected. */
+  /** The bytes that the client sent. Null once the batch has been appended or rejected. */
   records: Uint8Array | null
   replica: Replica | null = null
   /** The id of the topic to which the batch is appended; null if there is none. */
   writtenTo: Uuid | null = null
-  /** The size of that batch. */
+  /** The size of the appended batch. */
   writtenBytes = 0
   writtenRecords = 0
   /** The valid batch; usually a view of `records`. */
@@ -44,7 +44,7 @@ export class ProducePartition {
     return this.errorMessage ?? undefined
   }
 
-  /** Drops the references to the bytes of the request and to the replica. What the metrics need remains. */
+  /** Drops the references to the request's bytes and to the replica, keeping only what the metrics need. */
   release(): void {
     if (this.batch !== null && this.replica !== null) {
       this.writtenTo = this.replica.topicId

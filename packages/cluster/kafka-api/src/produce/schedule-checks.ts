@@ -1,4 +1,4 @@
-// What a broker checks before a record enters a schedule topic, so that clients in any language get their error at the send.
+// The broker validates records before they enter a schedule topic, so that any client sees errors when it sends.
 import { ErrorCode, scheduleTargetProblem } from '@millrace/base'
 import { type BatchVerdict, type RecordError, type RecordReader, scheduleProblem } from '@millrace/records'
 import type { HandlerDeps } from '../handler-deps.ts'
@@ -32,7 +32,8 @@ export function checkScheduledRecords(
     (limits.partitions === 0 ? 'it does not exist' : null) ??
     layoutProblem(partition, image.configs({ kind: 'topic', name: partition.topic }).get('cleanup.policy'))
   const maxBatchBytes = Math.min(maxMessageBytes, segmentBytes)
-  // The scheduler compresses only the records that do not fit otherwise.
+  // The decompressed size limit applies only above the batch limit, because the scheduler delivers smaller records
+  // uncompressed.
   const maxRecordBytes = Math.max(maxBatchBytes, ofTarget.maxDecompressedMessageBytes ?? Infinity)
   let hasValues = false
   const isFull = isScheduleFull(target)
@@ -40,7 +41,7 @@ export function checkScheduledRecords(
   for (let index = 0; recordErrors.length < MAX_RECORD_ERRORS && records.next(); index++) {
     if (records.value === null && partition.index === 0) continue
     hasValues = true
-    // Producers split such a batch, until a record that is too large is alone.
+    // Reject the whole batch. Producers then split it until they have isolated any oversized record.
     if (bytes > maxBatchBytes) {
       const setting = maxBatchBytes === maxMessageBytes ? 'max.message.bytes' : 'segment.bytes'
       const message = `the batch has ${bytes} bytes, more than ${setting} of topic ${target} (${maxBatchBytes})`
@@ -58,7 +59,7 @@ export function checkScheduledRecords(
 
 const FULL = 'too many records are waiting; raise scheduler.max.records of the topic'
 
-/** Only an operator who has created or changed the schedule topic can cause these. */
+/** Checks the schedule topic's layout, which can be wrong only if an operator created or altered the topic. */
 function layoutProblem({ topic, index }: ProducePartition, cleanupPolicy: string | undefined): string | null {
   if (index !== 0) return `only partition 0 of ${topic} is delivered`
   return cleanupPolicy?.trim() === 'compact' ? null : `${topic} must have cleanup.policy=compact`

@@ -6,7 +6,10 @@ import { ClientUsage } from './client-usage.ts'
 import { FetchQuota } from './fetch-quota.ts'
 import { quotaWindows } from './quota-windows.ts'
 
-/** The requests that clients send before authentication. A client that keeps failing to authenticate must not delay others. */
+/**
+ * The requests sent before authentication. They are exempt from quotas, so that a client that keeps failing to
+ * authenticate cannot get other clients throttled.
+ */
 export const BEFORE_AUTHENTICATION: ReadonlySet<number> = new Set([
   ApiVersionsApi.key,
   SaslHandshakeApi.key,
@@ -24,7 +27,7 @@ export class ClientQuotas {
   private readonly produce = this.meters('producer_byte_rate')
   private readonly fetch = new ClientMeters('consumer_byte_rate', () => new FetchQuota(this.burstSeconds))
   private readonly request = this.meters('request_percentage')
-  /** The quotas that the meters have. The image replaces them when they change. */
+  /** The quotas that the meters are configured with. The metadata image replaces this object when quotas change. */
   private known = NONE
   private isLimited = false
 
@@ -33,7 +36,7 @@ export class ClientQuotas {
     this.windows = quotaWindows(broker.config.properties)
   }
 
-  /** A request has arrived. Finds the quotas that apply to it, and records its bytes. Without quotas this is two comparisons. */
+  /** Finds the quotas that apply to a new request, and records its size. Without quotas, this costs two comparisons. */
   received(exchange: Exchange, bytes: number): void {
     const { quotas } = this.broker.image
     if (quotas !== this.known) this.changed(quotas)
@@ -48,7 +51,7 @@ export class ClientQuotas {
       for (const meter of meters.all) if (meter.throttledMs > 0) yield { quota: meters.quota, meter }
   }
 
-  /** Call periodically. */
+  /** Removes the meters of idle clients. Call it periodically. */
   removeIdle(): void {
     for (const meters of [this.produce, this.fetch, this.request]) meters.removeIdle(this.nowMs)
   }

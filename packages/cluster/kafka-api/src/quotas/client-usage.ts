@@ -8,9 +8,9 @@ export interface ClientUsageDeps {
   readonly clock: Clock
   readonly caller: Caller
   readonly clientId: string
-  /** The version of the meters, which may be replaced later. */
+  /** The version of the meters, used to detect that they have been replaced. */
   readonly version: number
-  /** Null where the client has no limit. */
+  /** The client's meters. Each is null if the client has no quota of that kind. */
   readonly produce: Meter | null
   readonly fetch: ClientMeter<FetchQuota> | null
   readonly request: Meter | null
@@ -21,11 +21,11 @@ export interface ClientUsageDeps {
 /** Records the quota usage of one connection's client, and computes its throttle time. The quotas are usually shared with others. */
 export class ClientUsage {
   private readonly deps: ClientUsageDeps
-  /** The limit is the one for which the time of the reservation was computed. */
+  /** The consumer's reservation, with the quota limit from which its due time was computed. */
   private reserved: (Reservation & { readonly limit: number }) | null = null
   private isReplaced = false
   private busyUs = 0
-  /** When the node began to work for this client; -1 while it does not. */
+  /** When the node started its current work for this client, or -1 if it is not working for it. */
   private busySinceUs = -1
 
   constructor(deps: ClientUsageDeps) {
@@ -38,7 +38,7 @@ export class ClientUsage {
     return deps.caller === caller && deps.clientId === clientId && deps.version === version
   }
 
-  /** The client has sent a produce request. Returns its throttle time. */
+  /** Charges a produce request to the quota, and returns the throttle time. */
   produced(bytes: number): number {
     return use(this.deps.produce, bytes, this.nowMs)
   }
@@ -57,8 +57,9 @@ export class ClientUsage {
   }
 
   /**
-   * Records were read for the client. They are sent if the quota has room for them or for a share, or if the client has
-   * waited for its reservation. What goes beyond that, such as a large batch, is paid for by waiting afterwards.
+   * Charges fetched records to the quota, and decides whether to send them. They are sent if the quota covers them or
+   * the client's fair share, or if the client's reservation is due. Any excess, such as a large batch, is repaid by
+   * throttling afterwards.
    */
   fetched(bytes: number): { readonly waitMs: number; readonly isSent: boolean } {
     const { fetch } = this.deps
@@ -70,7 +71,7 @@ export class ClientUsage {
     if (this.reserved === null && usage.available(limit, nowMs) < share)
       this.reserved = { ...usage.reserve(share, limit, nowMs), limit }
     const { bytes: paidBytes = 0, dueMs = nowMs } = this.reserved ?? {}
-    // No further fetch comes to a usage that was replaced.
+    // A replaced usage object sees no more fetches, so it must not keep a reservation.
     if (dueMs <= nowMs || this.isReplaced) this.cancelReservation()
     if (dueMs > nowMs) return { waitMs: throttle(fetch, dueMs - nowMs), isSent: false }
     const debtMs = usage.take(bytes, limit, nowMs)
@@ -92,7 +93,7 @@ export class ClientUsage {
     this.reserved = null
   }
 
-  /** The node starts to work for this client. Returns false if it already does, or if the time is not measured. */
+  /** Starts timing work for this client. Returns false if timing is already running or there is no request quota. */
   begin(): boolean {
     if (this.deps.request === null || this.busySinceUs >= 0) return false
     this.busySinceUs = this.deps.clock.monotonicUs()
@@ -104,7 +105,7 @@ export class ClientUsage {
     this.busySinceUs = -1
   }
 
-  /** A response is ready. Returns the throttle time for the processing time that the client has used. */
+  /** Returns the throttle time for the processing time that the client has used. Called when a response is ready. */
   responded(): number {
     const { request, maxRequestWaitMs } = this.deps
     if (request === null) return 0

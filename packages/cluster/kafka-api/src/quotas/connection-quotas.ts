@@ -7,7 +7,7 @@ import { quotaWindows } from './quota-windows.ts'
 
 /** The connections of the node, or of one of its listeners. */
 export interface ConnectionScope {
-  /** The prefix of its settings. */
+  /** The prefix of the settings that limit this scope. */
   readonly prefix: string
   readonly byHost: Map<string, number>
   readonly rate: UsageRate
@@ -25,7 +25,7 @@ const NO_QUOTAS: ReadonlyMap<string, ClientQuota> = new Map()
  * closed at once, because clients recover from that more quickly than from a server that does not respond.
  */
 export class ConnectionQuotas {
-  /** How many connections were rejected since the start, by the setting or quota. */
+  /** The number of connections rejected since startup, keyed by the setting or quota that rejected them. */
   readonly refused = new Map<string, number>()
   readonly listeners = new Map<string, ConnectionScope>()
   private readonly broker: BrokerContext
@@ -60,7 +60,7 @@ export class ConnectionQuotas {
     for (const scope of this.scopesFor(listener)) add(scope, host, -1)
   }
 
-  /** Call periodically. */
+  /** Removes the meters of idle addresses. Call it periodically. */
   removeIdle(): void {
     this.addresses.removeIdle(this.nowMs)
   }
@@ -69,7 +69,10 @@ export class ConnectionQuotas {
     return { prefix, byHost: new Map(), rate: new UsageRate(this.windows, this.nowMs), count: 0 }
   }
 
-  /** Tools can always connect to the listener that is named for them, also when clients use all connections of the node. */
+  /**
+   * Returns the scopes whose limits apply to a listener. The `inter.broker.listener.name` listener is exempt from
+   * node-wide limits, so that tools can connect even when clients have used up all connections.
+   */
   private scopesFor(listener: string): readonly ConnectionScope[] {
     const own = getOrInsert(this.listeners, listener, () => this.scope(`listener.name.${listener.toLowerCase()}.`))
     const isReserved = this.broker.config.listeners.length > 1 && listener === this.reservedListener
@@ -101,7 +104,7 @@ export class ConnectionQuotas {
     return null
   }
 
-  /** Counts the connection as a new one, unless it is rejected. */
+  /** Applies the connection rate limits, and counts the connection unless it is rejected. */
   private start(scopes: readonly ConnectionScope[], host: string): Admission {
     const { nowMs } = this
     const rates = scopes.map(({ prefix, rate }) => {
@@ -136,7 +139,7 @@ export class ConnectionQuotas {
     return isSet ? this.numberSetting(`${prefix}${name}`) : USUAL_CONNECTIONS[name]
   }
 
-  /** A listener without the setting has no limit of its own. */
+  /** Reads a numeric limit. An unset limit is Infinity. */
   private numberSetting(name: string): number {
     const limit = parseInteger(this.settings.broker(name))
     return Number.isNaN(limit) ? Infinity : limit

@@ -1,20 +1,20 @@
-/** While the quota is short, the consumers that wait for it reserve about this many seconds of it together. */
+/** When the quota is exhausted, all waiting consumers together reserve about this many seconds' worth of it. */
 const ROUND_SECONDS = 2
 
-/** A consumer's position in the queue: bytes that are paid for, and when it may have them. */
+/** A consumer's place in the queue: the bytes that it has reserved, and when it may fetch them. */
 export interface Reservation {
   readonly bytes: number
   readonly dueMs: number
 }
 
 /**
- * The bytes that the consumers with one `consumer_byte_rate` may fetch: a token bucket that can be in debt. A consumer
- * that finds too little takes its share in advance and waits until that is paid for, so nobody can take it away
- * meanwhile, and consumers are served in the order in which they came.
+ * A token bucket for the consumers that share one `consumer_byte_rate`. Its balance can be negative. A consumer that
+ * finds too few tokens reserves its share and waits until the bucket has refilled by that much. Reservations cannot be
+ * taken by others, so consumers are served in arrival order.
  */
 export class FetchQuota {
   private readonly burstSeconds: number
-  /** Null: full. */
+  /** The token balance in bytes, or null if the bucket is full. */
   private tokens: number | null = null
   private refilledMs = 0
   private reservations = 0
@@ -23,7 +23,7 @@ export class FetchQuota {
     this.burstSeconds = burstSeconds
   }
 
-  /** Negative while there is a debt. */
+  /** Returns the current balance in bytes, which is negative while the bucket is in debt. */
   available(limit: number, nowMs: number): number {
     const added = (limit * (nowMs - this.refilledMs)) / 1000
     this.tokens = Math.min(this.burstSeconds * limit, (this.tokens ?? Infinity) + added)
@@ -31,12 +31,15 @@ export class FetchQuota {
     return this.tokens
   }
 
-  /** What one more consumer may reserve. It shrinks with the queue, so that waits stay below the timeouts of clients. */
+  /**
+   * Returns the bytes that the next consumer may reserve. The share shrinks as the queue grows, to keep waits below
+   * client timeouts.
+   */
   share(limit: number): number {
     return Math.ceil((limit * Math.min(ROUND_SECONDS, this.burstSeconds)) / (this.reservations + 1))
   }
 
-  /** Takes bytes, also if there are fewer. Returns how long it takes until the debt is paid. */
+  /** Takes bytes from the bucket, going into debt if necessary. Returns the time until the debt is repaid. */
   take(bytes: number, limit: number, nowMs: number): number {
     this.tokens = this.available(limit, nowMs) - bytes
     return Math.max(0, Math.ceil((-this.tokens / limit) * 1000))
@@ -47,7 +50,7 @@ export class FetchQuota {
     return { bytes, dueMs: nowMs + this.take(bytes, limit, nowMs) }
   }
 
-  /** Gives the bytes back. */
+  /** Cancels a reservation and returns its bytes to the bucket. */
   cancel({ bytes }: Reservation): void {
     this.reservations--
     this.tokens = (this.tokens ?? 0) + bytes

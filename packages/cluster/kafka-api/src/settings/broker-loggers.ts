@@ -1,4 +1,5 @@
-// Kafka's `broker-loggers` (KIP-412). The levels are in the memory of one broker, so it serves these resources itself.
+// Kafka's `broker-loggers` resource (KIP-412). Log levels live in each broker's memory, so these requests are not
+// forwarded to the controller.
 import { ErrorCode } from '@millrace/base'
 import type { AlterConfigsResponse, IncrementalAlterConfigsRequest } from '@millrace/protocol'
 import { LOG_LEVELS, type LoggerName, LOGGERS, type LogLevel, parseLogLevel } from '@millrace/settings'

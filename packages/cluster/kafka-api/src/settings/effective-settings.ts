@@ -8,7 +8,7 @@ export interface TopicSettings {
   readonly config: TopicConfig
   /** What a produced batch must satisfy. */
   readonly limits: ProduceLimits
-  /** The same for Produce versions that do not support zstd. */
+  /** Like `limits`, for Produce versions that do not support zstd. */
   readonly limitsWithoutZstd: ProduceLimits
 }
 
@@ -22,7 +22,7 @@ export class EffectiveSettings {
   private brokerOverrides: Properties | null = null
   private clusterOverrides: Properties | null = null
   private properties: Properties = new Map()
-  /** Keyed by the overrides of a topic, so an entry is collected with them. All topics without overrides share one. */
+  /** Parsed settings, weakly keyed by a topic's overrides object. All topics without overrides share one entry. */
   private topics = new WeakMap<Properties, TopicSettings>()
 
   constructor(context: BrokerContext) {

@@ -2,7 +2,7 @@
 import { VERSION } from '@millrace/base'
 import type { ConfigKey } from '@millrace/settings'
 
-/** Not a setting: the protocol has no other field for the version of a broker. */
+/** A pseudo-setting that reports the broker's version, for which the protocol has no field. */
 export const VERSION_KEY: ConfigKey = {
   name: 'millrace.version',
   type: 'string',
@@ -15,7 +15,7 @@ export const VERSION_KEY: ConfigKey = {
   problem: () => null,
 }
 
-/** Not a setting either. */
+/** A pseudo-setting that reports the id of the cluster that topics are mirrored from. */
 export const SOURCE_KEY: ConfigKey = {
   ...VERSION_KEY,
   name: 'migration.source.cluster.id',

@@ -24,9 +24,9 @@ const NOT_HELD: Outcome = {
   errorMessage: 'the member does not hold all of these records; their locks may have expired',
 }
 
-/** The acknowledgements of one request. Those of a partition succeed or fail together, and independently of other partitions. */
+/** The acknowledgements in one request. Each partition's acknowledgements succeed or fail as a unit. */
 export class Acknowledgements {
-  /** Every partition that the request names, also without acknowledgements. */
+  /** The outcome for every partition in the request, including partitions without acknowledgements. */
   readonly outcomes = new Map<SessionPartition, Outcome>()
   private readonly exchange: Exchange
   private readonly session: ShareSession
@@ -44,7 +44,7 @@ export class Acknowledgements {
     return [...this.outcomes.values()].some((outcome) => outcome !== SUCCEEDED)
   }
 
-  /** Applies them before it returns. */
+  /** Applies the request's acknowledgements synchronously. */
   apply({ topics, isRenewAck }: { readonly topics: RequestedTopics; readonly isRenewAck: boolean }): void {
     for (const [partition, batches] of this.byPartition(topics)) {
       const problem = validationError(batches, isRenewAck)
@@ -54,13 +54,16 @@ export class Acknowledgements {
     }
   }
 
-  /** Calls `done` when all of them are committed or have failed, possibly at once. It replaces an earlier callback. */
+  /**
+   * Calls `done`, possibly at once, when all acknowledgements are committed or have failed. Replaces any earlier
+   * callback.
+   */
   whenCommitted(done: () => void): void {
     if (this.pending === 0) done()
     else this.onCommitted = done
   }
 
-  /** A request may name a partition twice. */
+  /** Groups the acknowledgements by partition, because a request may list a partition twice. */
   private byPartition(topics: RequestedTopics): Map<SessionPartition, Acknowledgement[]> {
     const all = new Map<SessionPartition, Acknowledgement[]>()
     for (const { topicId, partitions } of topics)

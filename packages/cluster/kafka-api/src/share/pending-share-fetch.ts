@@ -26,12 +26,12 @@ export interface Delivery {
 type State = 'new' | 'waiting' | 'ready' | 'acquiring' | 'ended'
 
 /**
- * A share fetch from its start until it has acquired its records. It reads one partition after the other, because each gets what the
- * earlier ones have left of the limits. It waits only while it has nothing, whatever `min_bytes` says: the locks of records run from the
- * moment when they are acquired.
+ * A share fetch in progress. It reads partitions sequentially, because each can use only what earlier partitions left
+ * of the limits. It ignores `min_bytes` and responds as soon as it has any records, because their locks start expiring
+ * on acquisition.
  */
 export class PendingShareFetch extends Deadline implements SessionFetch {
-  /** In the order in which they were acquired. */
+  /** The acquired records by partition, in order of acquisition. */
   readonly deliveries = new Map<SessionPartition, Delivery>()
   readonly errors = new Map<SessionPartition, ErrorCode>()
   /** The size of the deliveries. */
@@ -96,14 +96,17 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
     if (this.state === 'waiting' || this.state === 'ready') this.resume()
   }
 
-  /** The records are not sent. Other members can have them, and this does not count as a delivery. */
+  /** Releases acquired records that will not be sent, without increasing their delivery count. */
   giveBack(): void {
     for (const [{ reader }, { ranges }] of this.deliveries) reader?.giveBack(ranges)
     this.deliveries.clear()
     this.bytes = 0
   }
 
-  /** Gives back the records that the member may no longer read: reading them and committing its acknowledgements may have taken long. */
+  /**
+   * Releases records that the member is no longer authorized to read. The ACLs may have changed while the fetch was
+   * reading or committing acknowledgements.
+   */
   reauthorize(): void {
     const { topicError } = this.exchange
     if (topicError === null) return
@@ -117,7 +120,10 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
     }
   }
 
-  /** Call it before the response, which is then charged itself. */
+  /**
+   * Releases this fetch's charge on the response budget. Call it before responding, because the response is charged
+   * separately.
+   */
   releaseBudget(): void {
     this.charge(0)
   }
@@ -164,7 +170,10 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
     this.state = 'waiting'
   }
 
-  /** Returns false if the result comes later; its callback then continues. */
+  /**
+   * Acquires records from one partition. Returns false if that is asynchronous, in which case a callback resumes the
+   * fetch.
+   */
   private acquireFrom(partition: SessionPartition, reader: ShareReader): boolean {
     const { limits } = this
     const maxBytes = Math.min(this.maxBytes - this.bytes, LIMITS.fetchPieceBytes)
@@ -197,10 +206,13 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
     this.session.locked(partition)
   }
 
-  /** A client that already knows the error waits for it, or it would fetch in a tight loop for as long as the error lasts. */
+  /**
+   * Records a partition's error. Only a new error ends the wait early, or the client would fetch in a tight loop for as
+   * long as the error lasts.
+   */
   private fail(partition: SessionPartition, cause: ErrorCode): void {
     const error = clientError(this.deps, partition, cause)
-    // Clients expect this error only for a whole request, and get it for their next one.
+    // Clients expect a group authorization error only at the top level, so leave it to their next request.
     if (error === ErrorCode.GROUP_AUTHORIZATION_FAILED) this.mayAcquire = false
     else this.errors.set(partition, error)
     if (error !== partition.reportedError) this.mayWait = false

@@ -42,8 +42,8 @@ export function shareResponse<Partition extends { readonly currentLeader: Curren
 }
 
 /**
- * The error as a client gets it. A failed disk matters only while this broker is the leader: Java's share consumer, since
- * 4.4, retries KAFKA_STORAGE_ERROR at the same broker, whatever the metadata says.
+ * Translates an error for the client. KAFKA_STORAGE_ERROR is reported only while this broker is the leader, because
+ * Java's share consumer (since 4.4) retries it on the same broker regardless of the metadata.
  */
 export function clientError(
   { broker }: HandlerDeps,
@@ -68,7 +68,10 @@ export function leaderHint(
   return { leaderId: known.leader, leaderEpoch: known.leaderEpoch }
 }
 
-/** READ on the group and on each topic. Both are checked again whenever a partition is used, because a fetch can wait long. */
+/**
+ * Requires READ on the group and on each topic. Both are rechecked whenever a partition is used, because a fetch can
+ * wait a long time.
+ */
 export function shareAccess({
   request,
   permissions,

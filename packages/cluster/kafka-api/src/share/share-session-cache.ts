@@ -12,9 +12,12 @@ interface Failure {
 const MAX_MEMBER_ID = 255
 /** When all slots are taken, a session that was not used for this long gives way to a new one. */
 const EVICTION_US = 120_000_000
-/** Every session can have this many partitions, whatever the others have. */
+/** The number of partitions that every session may have, regardless of other sessions. */
 const GUARANTEED_PARTITIONS = 100
-/** The partitions that all sessions together can have beyond that, because a client can name any number of them. */
+/**
+ * The total number of partitions that all sessions may have beyond their guaranteed share. Without a limit, a client
+ * could name any number.
+ */
 const SHARED_PARTITIONS = 100_000
 
 /** The fields with which ShareFetch and ShareAcknowledge name their session. */
@@ -76,12 +79,15 @@ export class ShareSessionCache {
     session.close()
   }
 
-  /** Call it after the last request of the connection, whose acknowledgements still count. */
+  /**
+   * Closes a connection's sessions. Call it after the connection's last request, so that its acknowledgements still
+   * apply.
+   */
   disconnected(connection: ClientConnection): void {
     for (const session of this.byConnection.get(connection) ?? []) this.close(session)
   }
 
-  /** Call periodically. */
+  /** Removes partitions that the sessions no longer use. Call it periodically. */
   removeUnused(): void {
     for (const session of this.sessions.values()) session.removeUnused()
   }
@@ -94,7 +100,7 @@ export class ShareSessionCache {
     const session = this.sessions.get(sessionKey(groupId, memberId))
     if (session !== undefined && session.owner.principal !== principal) return OTHER_PRINCIPAL
     if (epoch === OPENING_EPOCH) {
-      // On the same connection no response was lost, so the member keeps its records.
+      // Reuse a session that is reopened on the same connection. No response was lost, so the member keeps its records.
       if (session?.owner.connection === connection) return session
       if (session !== undefined) this.close(session)
       return this.add(new ShareSession(this.broker, { groupId, memberId, principal, connection }))
@@ -135,5 +141,5 @@ export class ShareSessionCache {
   }
 }
 
-/** Both ids may contain any character. */
+/** The length prefix keeps the key unambiguous, because both ids may contain any character. */
 const sessionKey = (groupId: string, memberId: string): string => `${memberId.length} ${memberId}${groupId}`

@@ -16,9 +16,9 @@ export type RequestedTopics = ShareAcknowledgeRequest['topics']
 
 /** The fetch that acquires records for a session. */
 export interface SessionFetch {
-  /** The partition may have records now. */
+  /** Called when the partition may have new records. */
   partitionReady(partition: SessionPartition): void
-  /** The fetch must acquire nothing more, and respond. */
+  /** Makes the fetch stop acquiring records and respond. */
   interrupt(): void
 }
 
@@ -27,11 +27,11 @@ export class SessionPartition {
   readonly topicId: Uuid
   readonly index: number
   isFetched = false
-  /** Until then the member may hold records of this partition. */
+  /** The time until which the member may hold locks on records of this partition. */
   lockedUntilUs = 0
   /** The fetch error in the last response. */
   reportedError: ErrorCode = ErrorCode.NONE
-  /** Null until the partition is known to exist, and the client may read it. */
+  /** The partition's reader. Null until the partition is known to exist and the client is authorized to read it. */
   reader: ShareReader | null = null
 
   constructor(topicId: Uuid, index: number) {
@@ -49,7 +49,10 @@ export interface SessionOwner {
   readonly connection: ClientConnection
 }
 
-/** What one member of a share group reads from this broker (KIP-932). ShareFetch and ShareAcknowledge count its epoch together. */
+/**
+ * A share group member's session on this broker (KIP-932). ShareFetch and ShareAcknowledge advance the same session
+ * epoch.
+ */
 export class ShareSession {
   readonly owner: SessionOwner
   /** The epoch that the next request must have. */
@@ -58,9 +61,9 @@ export class ShareSession {
   isClosed = false
   currentFetch: SessionFetch | null = null
   private readonly broker: ShareBroker
-  /** In the order in which they are read. */
+  /** The session's partitions, in read order. */
   private readonly partitions = new Map<string, SessionPartition>()
-  /** The partitions that are not fetched. */
+  /** The partitions that are not being fetched, but in which the member may still hold locks. */
   private readonly lingering = new Set<SessionPartition>()
 
   constructor(broker: ShareBroker, owner: SessionOwner) {
@@ -85,7 +88,7 @@ export class ShareSession {
     return [...this.partitions.values()].some(({ lockedUntilUs }) => lockedUntilUs > nowUs)
   }
 
-  /** A request with this epoch was accepted. It ends the wait of an earlier fetch, which would delay its response. */
+  /** Advances the epoch for an accepted request, and interrupts any waiting fetch that would delay its response. */
   advance(epoch: number): void {
     this.currentFetch?.interrupt()
     this.nextEpoch = epoch === MAX_EPOCH ? 1 : epoch + 1
@@ -102,7 +105,7 @@ export class ShareSession {
     return count
   }
 
-  /** The partition, which is added if the session does not have it. That does not make it fetched. */
+  /** Returns the session's entry for a partition, adding it if necessary. Adding it does not start fetching it. */
   partition(topicId: Uuid, index: number): SessionPartition {
     const key = partitionIdKey({ topicId, partition: index })
     let partition = this.partitions.get(key)
@@ -118,7 +121,10 @@ export class ShareSession {
     this.lingering.delete(partition)
   }
 
-  /** The member keeps the records that it holds: a partition can be reassigned while they are processed. */
+  /**
+   * Stops fetching a partition. The member keeps its locks, because it may still be processing records when the
+   * partition is reassigned.
+   */
   forget(topicId: Uuid, index: number): void {
     const partition = this.partitions.get(partitionIdKey({ topicId, partition: index }))
     if (partition !== undefined) this.stopFetching(partition)
@@ -142,7 +148,7 @@ export class ShareSession {
     ))
   }
 
-  /** The member has acquired records of the partition, or renewed their locks. */
+  /** Records that the member has acquired or renewed locks in the partition. */
   locked(partition: SessionPartition): void {
     partition.lockedUntilUs = Math.max(partition.lockedUntilUs, this.nowUs + this.lockDurationMs * 1000)
   }

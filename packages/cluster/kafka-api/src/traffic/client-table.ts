@@ -1,9 +1,12 @@
 import { LIMITS } from '@millrace/base'
 import { ClientTraffic } from './counts.ts'
 
-/** The traffic of the busiest clients. The others are aggregated, and their counters restart from zero when they return. */
+/**
+ * Tracks the traffic of the busiest clients. Quieter clients are merged into one aggregate, and start from zero if they
+ * return.
+ */
 export class ClientTable {
-  /** By user and client id. */
+  /** The traffic, keyed by user and then by client id. */
   private readonly users = new Map<string, Map<string, ClientTraffic>>()
   private readonly others = new ClientTraffic('', '')
   private size = 0
@@ -37,7 +40,7 @@ export class ClientTable {
     }
     this.others.activity = 1
     this.size -= quietest.length
-    // A client that was busy long ago makes room for one that is busy now.
+    // Decay the activity, so that clients that were busy long ago make room for clients that are busy now.
     for (const client of all) client.activity /= 2
   }
 }

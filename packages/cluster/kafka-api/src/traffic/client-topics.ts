@@ -17,7 +17,7 @@ export class ClientTopic {
     this.topicId = topicId
   }
 
-  /** Its bytes, with less weight for older ones. */
+  /** The pair's total bytes, with older traffic weighted less. */
   get weight(): number {
     return this.bytesIn + this.bytesOut - this.agedBytes
   }
@@ -27,7 +27,7 @@ export class ClientTopic {
   }
 }
 
-/** The busiest pairs of a client and a topic. The counters of the others restart from zero when they return. */
+/** Tracks the busiest client-topic pairs. An evicted pair starts from zero if it returns. */
 export class ClientTopics {
   private readonly clients = new Map<ClientTraffic, Map<Uuid, ClientTopic>>()
   private size = 0
@@ -36,7 +36,10 @@ export class ClientTopics {
     return this.clients.get(client)?.get(topicId) ?? this.add(new ClientTopic(client, topicId))
   }
 
-  /** A client that was merged with others may have returned under the same names, so its old pairs are left out. */
+  /**
+   * Returns all pairs except those of merged clients, which could duplicate a client that has returned under the same
+   * name.
+   */
   all(): ClientTopic[] {
     const pairs: ClientTopic[] = []
     for (const [client, topics] of this.clients) if (!client.isMerged) pairs.push(...topics.values())

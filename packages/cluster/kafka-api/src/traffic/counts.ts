@@ -1,6 +1,9 @@
 import { MAX_MUTE_MS } from '../quotas/quota-windows.ts'
 
-/** The requests that are counted separately. Joins and syncs of groups wait for other members, so their time says little about the node. */
+/**
+ * The kinds of requests that are counted separately. JoinGroup and SyncGroup have their own kind, because they wait for
+ * other members and their duration says little about the node.
+ */
 export const REQUEST_KINDS = ['produce', 'fetch', 'rebalance', 'other'] as const
 export type RequestKind = (typeof REQUEST_KINDS)[number]
 
@@ -10,7 +13,7 @@ export interface RequestTimes {
   us: number
 }
 
-/** What went through the node since its start. Bytes are those of record batches, as they are stored. */
+/** Traffic counters since the node started. Byte counts are the stored sizes of record batches. */
 export class TrafficCounts {
   bytesIn = 0
   bytesOut = 0
@@ -22,18 +25,18 @@ export class TrafficCounts {
 
 /** The traffic of a user's clients with the same client id. */
 export class ClientTraffic extends TrafficCounts {
-  /** Both are empty for the clients that are aggregated. */
+  /** The user and the client id are both empty for the aggregate of merged clients. */
   readonly user: string
   readonly clientId: string
   readonly rebalance: RequestTimes = { count: 0, us: 0 }
   readonly other: RequestTimes = { count: 0, us: 0 }
   /** The total throttle time of the client. */
   throttledMs = 0
-  /** Its number of requests, with less weight for older ones. */
+  /** The client's request count, with older requests weighted less. */
   activity = 0
-  /** It has been merged into the aggregate of the other clients. */
+  /** Whether this client has been merged into the aggregate of quiet clients. */
   isMerged = false
-  /** The throttle times end at this time, and cover so much time if overlapping ones count once. */
+  /** When the last throttle period ends. `coveredUs` is the total throttled time, counting overlaps once. */
   private throttledUntilUs = 0
   private coveredUs = 0
 
@@ -54,7 +57,7 @@ export class ClientTraffic extends TrafficCounts {
     this.throttledUntilUs = untilUs
   }
 
-  /** Returns for how long at least one of its connections has been throttled until now. */
+  /** Returns the total time so far during which at least one of the client's connections was throttled. */
   elapsedThrottleMs(nowUs: number): number {
     return Math.round((this.coveredUs - Math.max(0, this.throttledUntilUs - nowUs)) / 1000)
   }

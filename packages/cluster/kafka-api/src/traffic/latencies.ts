@@ -16,7 +16,7 @@ const SLOW_REQUEST_US = 1_000_000
 /** The finished requests of one API. */
 interface ApiCounts {
   readonly durations: Histogram
-  /** Each response with errors counts once, under the first of them. */
+  /** Response counts by error code. A response with several errors counts only under the first. */
   readonly errors: Map<number, number>
 }
 
@@ -25,7 +25,7 @@ const newHistogram = (): Histogram => new Histogram()
 
 /** Counts the durations and errors of requests, and logs the slow ones. */
 export class Latencies {
-  /** The key is the name of the API. */
+  /** The counts, keyed by API name. */
   readonly apis = new Map<string, ApiCounts>()
   readonly phases: Readonly<Record<ProducePhase, Histogram>> = {
     event_loop: new Histogram(),
@@ -34,7 +34,7 @@ export class Latencies {
     followers: new Histogram(),
     quota: new Histogram(),
   }
-  /** The phase `followers`, by the id of the broker that acknowledged last. */
+  /** The time that writes waited for followers, keyed by the broker that acknowledged last. */
   readonly followers = new Map<number, Histogram>()
   private readonly broker: BrokerContext
   private readonly log: RateLimitedLog
@@ -59,7 +59,7 @@ export class Latencies {
     if (write.lastFollower >= 0) getOrInsert(this.followers, write.lastFollower, newHistogram).record(write.followersUs)
   }
 
-  /** Call it after `record`. */
+  /** Logs a request if it was slow. Call it after `record`. */
   logIfSlow(exchange: Exchange, { user, clientId }: ClientName, us: number): void {
     if (us < SLOW_REQUEST_US) return
     const { api, connection, topic, write } = exchange

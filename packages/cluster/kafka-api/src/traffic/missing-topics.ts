@@ -17,11 +17,14 @@ interface Entry extends TopicLookup {
   readonly lastUs: number
 }
 
-/** Remembers who keeps asking for missing topics. Such a producer sends nothing else that would show its outage. */
+/**
+ * Tracks clients that keep requesting metadata for missing topics. For a producer, that is the only sign that it is
+ * stuck.
+ */
 export class MissingTopics {
   private readonly clock: Pick<Clock, 'monotonicUs'>
   private readonly exists: (topic: string) => boolean
-  /** The entry that was counted last is at the end. */
+  /** The entries, least recently counted first. */
   private readonly entries = new Map<string, Entry>()
 
   constructor(clock: Pick<Clock, 'monotonicUs'>, exists: (topic: string) => boolean) {

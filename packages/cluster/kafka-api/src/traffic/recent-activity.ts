@@ -18,8 +18,8 @@ type Counters = Readonly<Record<string, number>>
 type Growth = <C extends Counters>(owner: object, counters: C) => C
 
 /**
- * The counters at one time, by the object that owns them. A table entry that is evicted and returns is another object,
- * so a counter that has restarted is never compared with its old value.
+ * A snapshot of the counters, keyed by the object that owns them. An evicted entry returns as a new object, so a
+ * restarted counter is never compared with its old value.
  */
 interface Sample {
   readonly atUs: number
@@ -31,7 +31,7 @@ export class RecentActivity {
   private readonly broker: BrokerContext
   private readonly traffic: Traffic
   private readonly quotas: ClientQuotas
-  /** The oldest sample comes first. */
+  /** The samples, oldest first. */
   private readonly samples: Sample[] = []
 
   constructor(broker: BrokerContext, traffic: Traffic, quotas: ClientQuotas) {
@@ -41,7 +41,7 @@ export class RecentActivity {
     this.sample()
   }
 
-  /** Call it about once a second. */
+  /** Takes a sample of the counters when one is due. Call it about once a second. */
   sample(): void {
     const { samples } = this
     const atUs = this.broker.world.clock.monotonicUs()
@@ -93,7 +93,7 @@ export class RecentActivity {
     let peak = 0
     for (const { atUs, counters } of this.samples.toReversed()) {
       const busyMs = counters.get(load)?.['busyMs'] ?? 0
-      // The last period may have just begun.
+      // Apply a minimum period length, because the latest period may have only just begun.
       peak = Math.max(peak, (1000 * (end.busyMs - busyMs)) / Math.max(end.atUs - atUs, SAMPLE_INTERVAL_US / 5))
       end = { atUs, busyMs }
     }
@@ -108,7 +108,7 @@ export class RecentActivity {
   }
 
   private byClient(nowUs: number, growth: Growth): Pick<BrokerActivity, 'clients' | 'traffic' | 'rejected'> {
-    // The aggregate of the quiet clients grows by their whole history when they are merged.
+    // Skip the aggregate of quiet clients, whose counters jump by a client's whole history when it is merged.
     const named = [...this.traffic.clients()].filter(({ user }) => user !== '')
     const clients = named.map((client) => {
       const { user, clientId, requests } = client

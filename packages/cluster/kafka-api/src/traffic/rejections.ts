@@ -10,7 +10,7 @@ import {
 } from '@millrace/base'
 import type { ProducePartition } from '../produce/produce-partition.ts'
 
-/** No topic has a longer name, but a request can. */
+/** The limit on recorded topic names. No real topic has a longer name, but a request can contain one. */
 const MAX_TOPIC_LENGTH = 250
 /** Clients get these errors in normal operation, and their retry succeeds. */
 const ROUTINE: ReadonlySet<number> = new Set([ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.CONCURRENT_TRANSACTIONS])
@@ -23,9 +23,12 @@ interface Rejection extends ClientName {
 
 /** Counts and logs the batches that producers could not write, by client, topic and error. */
 export class Rejections {
-  /** The batches that never reached a replica. The broker counts those that its replicas reject. */
+  /**
+   * The number of batches rejected before they reached a replica. The broker counts its replicas' rejections
+   * separately.
+   */
   beforeAppend = 0
-  /** The least recent entry comes first. */
+  /** The rejections, least recent first. */
   private readonly entries = new Map<string, Rejection>()
   private readonly log: RateLimitedLog
 

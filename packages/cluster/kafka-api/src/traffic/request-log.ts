@@ -3,12 +3,12 @@ import { principalText } from '@millrace/security'
 import type { Exchange } from '../connections/exchange.ts'
 
 const MAX_CLIENTS = 10
-/** The log is written synchronously, so a busy client must not be able to slow the broker down with it. */
+/** The rate limit for log lines. Logging is synchronous, so a busy client could otherwise slow down the broker. */
 const LINES_PER_SECOND = 100
 
 export interface RequestLogDeps {
   readonly clock: Clock
-  /** It must write debug lines at any level. */
+  /** A logger that writes debug lines regardless of the configured log level. */
   readonly log: Logger
   readonly logsAllClients: () => boolean
 }
@@ -23,7 +23,9 @@ export class RequestLog {
     this.deps = deps
   }
 
-  /** Logs the requests of a client for this long from now. Throws `MillraceError` if there are too many clients. */
+  /**
+   * Logs a client's requests for the next `durationMs`. Throws `MillraceError` if too many clients are being followed.
+   */
   follow(clientId: string, durationMs: number): void {
     this.clients.delete(clientId)
     if (durationMs === 0) return
@@ -66,7 +68,9 @@ class LineLimit {
   private lines = 0
   private suppressed = 0
 
-  /** Returns the number of lines that were suppressed since the last one, or null if this one is suppressed too. */
+  /**
+   * Returns null if this line must be suppressed, or else the number of lines suppressed since the last logged line.
+   */
   take(nowUs: number): number | null {
     if (nowUs >= this.untilUs) [this.untilUs, this.lines] = [nowUs + 1_000_000, 0]
     const { suppressed } = this

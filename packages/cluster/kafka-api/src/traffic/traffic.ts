@@ -40,13 +40,13 @@ export class Traffic {
     this.missingTopics = new MissingTopics(broker.world.clock, (topic) => broker.image.topicByName(topic) !== null)
   }
 
-  /** A client has asked for the metadata of a topic that does not exist, and that will not be created. */
+  /** Records a metadata request for a topic that does not exist and will not be created. */
   missed(exchange: Exchange, topic: string): void {
     const { user, clientId } = this.clientTraffic(exchange)
     this.missingTopics.requested({ topic, user, clientId })
   }
 
-  /** A response is ready, or a produce request without one is done. */
+  /** Records a finished request, including an acks=0 produce request, which has no response. */
   responded(exchange: Exchange): void {
     const { key } = exchange.api
     const { nowUs } = this
@@ -63,13 +63,13 @@ export class Traffic {
     if (kind !== 'rebalance') this.latencies.logIfSlow(exchange, client, us)
   }
 
-  /** A batch of a produce request has failed. */
+  /** Records a rejected batch of a produce request. */
   rejected(exchange: Exchange, partition: ProducePartition): void {
     exchange.error ||= partition.error
     this.rejections.add(this.clientTraffic(exchange), partition, exchange.connection.remote)
   }
 
-  /** The batches of a produce request are written or rejected. */
+  /** Records a produce request once all its batches have been written or rejected. */
   produced(exchange: Exchange, partitions: readonly ProducePartition[]): void {
     const us = this.nowUs - exchange.startUs
     const client = this.clientTraffic(exchange)
@@ -91,7 +91,7 @@ export class Traffic {
     }
   }
 
-  /** The records of these partitions are sent to the client. */
+  /** Counts the records that a fetch response sends to the client. */
   fetched(exchange: Exchange, partitions: readonly FetchPartition[]): void {
     let client: ClientTraffic | null = null
     let topicId: Uuid | null = null
@@ -118,7 +118,10 @@ export class Traffic {
     }
   }
 
-  /** These records are sent to a member of a share group. The bytes are those of whole batches, of which only the acquired records count. */
+  /**
+   * Counts a delivery to a share group member. Bytes are counted for whole batches, but only acquired records are
+   * counted.
+   */
   delivered(exchange: Exchange, deliveries: readonly Delivery[]): void {
     const client = this.clientTraffic(exchange)
     const topics = new Set<TrafficCounts>()
@@ -158,7 +161,7 @@ export class Traffic {
     return this.table.all()
   }
 
-  /** Call periodically. */
+  /** Drops the counters of deleted topics. Call it periodically. */
   removeDeleted(): void {
     const { topics } = this.broker.image
     for (const id of this.byTopic.keys()) if (!topics.has(id)) this.byTopic.delete(id)
@@ -172,7 +175,7 @@ export class Traffic {
     return counts
   }
 
-  /** Cached on the connection, so that most requests need no lookup. */
+  /** Returns the client's counters. They are cached on the connection, so most requests need no lookup. */
   private clientTraffic({ connection, clientId }: Exchange): ClientTraffic {
     const name = connection.isFromNode ? NODE_USER : connection.caller.principal.name
     const id = clientId ?? ''

@@ -8,7 +8,7 @@ export class WriteTimes implements AppendProgress {
   unstored = 0
   storedUs = 0
   lastFollower = -1
-  /** The durations are known after `finish`. They add up to the time since `beganUs`. */
+  /** The phase durations, set by `finish`. They add up to the time since `beganUs`. */
   eventLoopUs = 0
   transactionUs = 0
   diskUs = 0
@@ -19,7 +19,10 @@ export class WriteTimes implements AppendProgress {
     this.beganUs = this.submittedUs = nowUs
   }
 
-  /** The leader's disk and the followers work in parallel. The followers count only for the time after the disk. */
+  /**
+   * Computes the phase durations. The leader's disk and the followers work in parallel, so only the time after the disk
+   * write is attributed to the followers.
+   */
   finish(nowUs: number, lag: BrokerLoad['lag']): void {
     const { submittedUs } = this
     const stagedUs = Math.min(nowUs, Math.max(submittedUs, this.verifiedUs))

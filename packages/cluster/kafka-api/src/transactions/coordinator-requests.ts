@@ -18,7 +18,7 @@ export function callTransactionCoordinator<R, Response>(
   { transactionalId, request, toResponse, failed }: TransactionCoordinatorRequest<R, Response>,
   deps: HandlerDeps,
 ): void {
-  // The coordinator calls this in a loop over several clients, so an error here must not reach it.
+  // Guard against exceptions, because the coordinator calls this in a loop that serves several clients.
   const respond = (build: () => Response): void => exchange.connection.guard(() => exchange.respond(build()))
   exchange.releaseRequest()
   const { transactions, world } = deps.broker
@@ -34,7 +34,7 @@ export function callTransactionCoordinator<R, Response>(
   whenCoordinatorStarted(exchange, { isStarting: () => transactions.isStarting(transactionalId), serve }, world)
 }
 
-/** The error for a fenced producer, which versions before `knownSince` do not support. */
+/** Replaces PRODUCER_FENCED with an older error code in versions before `knownSince`, which do not support it. */
 export function fencedError(error: ErrorCode, { version }: Exchange, knownSince: number): ErrorCode {
   return error === ErrorCode.PRODUCER_FENCED && version < knownSince ? ErrorCode.INVALID_PRODUCER_EPOCH : error
 }

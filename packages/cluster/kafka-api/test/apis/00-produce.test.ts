@@ -79,7 +79,7 @@ describe('Produce', () => {
   })
 
   describe('lets others be served while it checks many records', () => {
-    /** Each partition takes five milliseconds. */
+    /** Creates a node on which validating each partition takes five milliseconds. */
     const slow = () => {
       const node = harness()
       const replicas = node.broker.topic('t', 10)
@@ -232,7 +232,7 @@ describe('Produce', () => {
     Object.assign(replica as object, { behind })
     for (let i = 0; i < 200; i++) client.send(ProduceApi, 9, produceRequest('t', batch(['a']), { acks: 0 }))
     world.time.turn()
-    // The connection takes only so many requests at the same time.
+    // The connection stops at its limit of 64 pending requests.
     expect(replica?.endOffset).toBe(64)
     Object.assign(replica as object, { behind: null })
     for (const done of behind) done()
@@ -363,7 +363,7 @@ describe('Produce with topic ids', () => {
     const { world, broker, connect } = harness()
     const [replica] = broker.topic('t')
     const client = connect()
-    // Decompressed on another thread.
+    // Force decompression onto another thread.
     using _ = overrideLimits({ syncCompressedBytes: 0 })
     client.send(ProduceApi, 13, produceRequest('t', batch(['x'.repeat(300_000)], { codec: 'gzip' })))
     client.send(ProduceApi, 13, produceRequest('t', batch(['a'])))

@@ -158,7 +158,7 @@ test('TxnOffsetCommit waits for its own confirmation, whatever becomes of the re
   }
   for (const partition of [0, 1, 2]) client.send(TxnOffsetCommitApi, 3, txnOffsetCommit([partition]))
   world.time.turn()
-  // The first one is confirmed, and its records cannot be written while the second one waits.
+  // The first request is confirmed, and then fails to write its records while the second is waiting.
   calls[0]?.request(() => {})
   world.time.turn()
   calls[0]?.failed(ErrorCode.COORDINATOR_NOT_AVAILABLE)

@@ -76,11 +76,11 @@ interface ScramAttempt {
   readonly digest: 'sha256' | 'sha512'
   readonly user: string
   readonly password: string
-  /** The nonce of the last message; by default the one of the challenge. */
+  /** Chooses the nonce of the final message. By default it repeats the challenge's nonce. */
   readonly repeat?: (nonce: string) => string
 }
 
-/** A client of SCRAM, written from RFC 5802. Returns the last response and the challenge before it. */
+/** A SCRAM client written from RFC 5802. Returns the final response and the preceding challenge. */
 function scram(client: TestClient, { digest, user, password, repeat = (nonce) => nonce }: ScramAttempt) {
   expect(handshake(client, digest === 'sha256' ? 'SCRAM-SHA-256' : 'SCRAM-SHA-512')).toBe(0)
   const first = `n=${user},r=client-nonce`
@@ -170,7 +170,7 @@ test('a client of SCRAM and the node prove to each other that they know the pass
   const { connect } = secured()
   const bob = scram(connect(), { digest: 'sha256', user: 'bob', password: 'bob-secret' })
   expect([bob.response.errorCode, bob.isServerRight, bob.iterations]).toEqual([0, true, '5000'])
-  // Nobody has created this user yet. It is in the settings of the node.
+  // This bootstrap user exists only in the node's settings.
   const admin = scram(connect(), { digest: 'sha512', user: 'admin', password: 'admin-secret' })
   expect([admin.response.errorCode, admin.isServerRight]).toEqual([0, true])
 })
@@ -370,7 +370,7 @@ test('after a handshake of version 0 the messages have no header, as older clien
 })
 
 describe('a client that fails to log in all the time', () => {
-  /** Tries to log in, unless the node closes the connection before. */
+  /** Attempts a login, and returns whether the node closed the connection first. */
   const isTurnedAway = ({ world, connect }: Harness): boolean => {
     const client = connect()
     world.time.turn()

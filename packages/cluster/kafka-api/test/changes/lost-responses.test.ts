@@ -19,13 +19,13 @@ import { groupHarness, OK } from '../fake-groups.ts'
 import { batch, type Harness, harness, produceRequest } from '../harness.ts'
 import type { Change, ChangeRecord } from '../../src/changes/types.ts'
 
-/** The changes that a node reports, and what to pass to `harness`. */
+/** Returns a `changed` callback for `harness`, and the list of changes that it collects. */
 function recorder(): { readonly reported: Change[]; readonly changed: (record: ChangeRecord) => void } {
   const reported: Change[] = []
   return { reported, changed: ({ changes }) => void reported.push(...changes) }
 }
 
-/** The controller carries requests out, but its answers come too late. It answers a refresh of the metadata from the given attempt on. */
+/** Makes the controller apply requests but respond too late. Metadata refreshes succeed from attempt `fromAttempt`. */
 function answerLate({ broker }: Harness, carryOut: () => void, fromAttempt = 1): void {
   let attempts = 0
   broker.controller.answer = ({ apiKey }) => {

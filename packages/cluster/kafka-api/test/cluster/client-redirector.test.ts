@@ -30,7 +30,7 @@ function isolated(isolation: 'possible' | 'certain', isForNodes = false) {
   before.send(FetchApi, 11, fetchRequest([{ topic: 't' }], { maxWaitMs: 60_000 }))
   broker.failures.isolation = isolation
   world.time.pass(1_000)
-  /** Writes on a new connection, which begins with an ApiVersions request if it has a `firstId`. */
+  /** Produces on a new connection. If `firstId` is given, it first sends ApiVersions with that correlation id. */
   const visit = (clientId = 'test', firstId?: number) => {
     const client = parts.connect()
     client.clientId = clientId
@@ -40,7 +40,7 @@ function isolated(isolation: 'possible' | 'certain', isForNodes = false) {
     world.time.turn()
     return client.end
   }
-  /** Whether each of some visits, a second apart, is served. */
+  /** Connects once per entry, a second apart, and returns whether each connection was served. */
   const served = (firstIds: readonly (number | undefined)[], clientId?: string): boolean[] =>
     firstIds.map((firstId) => {
       world.time.pass(1_000)

@@ -9,7 +9,7 @@ import type { Harness, TestClient } from '../harness.ts'
 
 const LEADER_NOT_AVAILABLE = { errorCode: ErrorCode.LEADER_NOT_AVAILABLE, leaderId: -1 }
 
-/** This broker is 1. The topic `t` is led by 2, `other` by 3. */
+/** Creates a cluster in which this is broker 1, broker 2 leads `t`, and broker 3 leads `other`. */
 function cluster(): Harness {
   const parts = harness()
   const { image } = parts.broker
@@ -151,7 +151,7 @@ describe('Metadata of a topic whose leader may have died', () => {
     askFor(other, ['other'])
     expect(leaders(other.receive()[0])).toMatchObject([{ errorCode: 0, leaderId: 3 }])
     expect(waiting.receive()).toEqual([])
-    // The record was appended nevertheless.
+    // The record was appended even though its response is delayed.
     expect(mine?.endOffset).toBe(1)
     replace(broker, 2, 1)
     world.time.pass(1)
@@ -168,7 +168,7 @@ describe('Metadata of a topic whose leader may have died', () => {
     const clients = Array.from({ length: 10 }, connect)
     const timers = world.time.pendingTimers
     for (const client of clients) askFor(client, ['large'])
-    // One timer for all of them.
+    // All waiting clients share one timer.
     expect(world.time.pendingTimers).toBe(timers + 1)
     clients.pop()?.end.hangUp()
     replace(broker, 2, 1)

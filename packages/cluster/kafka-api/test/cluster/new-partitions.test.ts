@@ -3,7 +3,7 @@ import { DeleteRecordsApi, ListOffsetsApi, ProduceApi, type ProduceResponse } fr
 import { describe, expect, test } from 'vitest'
 import { batch, harness, produce, producedPartition, produceRequest } from '../harness.ts'
 
-/** The broker leads `t`, and has its log after `created`. */
+/** Creates a broker that leads `t` but has no log for it until `created` is called. */
 function creatingLog() {
   const node = harness()
   const [replica] = node.broker.topic('t')

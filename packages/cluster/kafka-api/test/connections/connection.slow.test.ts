@@ -496,7 +496,7 @@ test('clients that do not read their responses are disconnected when these use u
     for (let i = 0; i <= at; i++) client.end.send(client.frame(MetadataApi, 12, ALL_TOPICS))
   })
   world.time.turn()
-  // As if others had used the rest.
+  // Exhaust the budget, as if other clients had used the rest of it.
   const used = responseBudget.used
   responseBudget.charge(responseBudget.limit - used)
   world.time.pass(12_000)

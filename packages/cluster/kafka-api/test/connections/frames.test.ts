@@ -50,7 +50,7 @@ describe('the frame assembler', () => {
       let inPlace = 0
       for (let at = 0, chunks = 1; at < bytes.length; chunks++) {
         const into = frames.readTarget() ?? borrowed
-        // A connection that was held continues between two reads.
+        // Simulate a paused connection that resumes between two reads.
         if (chunks % every === 0) found.push(...all(frames))
         const count = bytes.copy(into, 0, at, at + borrowed.length)
         frames.push(into.subarray(0, count))

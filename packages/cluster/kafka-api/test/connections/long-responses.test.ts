@@ -112,7 +112,7 @@ test('a long response waits for an election, and is built once', () => {
 test('a client that names its topics does not wait for many that list all topics, nor do they wait for many like it', () => {
   using _ = overrideLimits({ describedPartitionsPerTurn: 4 })
   const named = ['open', 'secret'].map((name) => ({ name, topicId: ZERO_UUID }))
-  /** How many of 30 earlier clients have their response when a later one gets its own. */
+  /** Returns how many of 30 earlier clients have been answered by the time a later client is. */
   const servedBefore = (earlier: MetadataRequest['topics'], later: MetadataRequest['topics']): number => {
     const { world, connect } = cluster()
     const clients = Array.from({ length: 30 }, () => connect())

@@ -14,14 +14,14 @@ const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: 25 * inject('depth') }, (_, at) => FIRST + at)
 const STEP_MS = 100
 const FAULTY_STEPS = 300
-/** How long a large request may wait for the turns of all others in the request budget. */
+/** The number of steps that a large request may wait while the other clients take turns at the request budget. */
 const BYSTANDER_STEPS = 100
 const HEALED_STEPS = 6000
-/** Compressed, it is still above the test's `syncCompressedBytes`, and is decompressed on another thread. */
+/** Data that stays above the test's `syncCompressedBytes` when compressed, so it is decompressed on another thread. */
 const NOISE = createHash('shake256', { outputLength: 6000 }).digest('hex')
 const VALUES = ['small', NOISE, 'v'.repeat(90_000)]
 
-/** A client with its own topic, and the model of what it may expect. */
+/** A client with its own topic, and a model of the results that it expects. */
 class Client {
   readonly replica: FakeReplica
   hasLeft = false
@@ -29,7 +29,7 @@ class Client {
   private readonly name: string
   private readonly draw: Draw
   private readonly connection: ReturnType<GroupHarness['connect']>
-  /** What must be carried out once the node has the stream up to `end`. */
+  /** The requests sent. Each must be processed once the node has received the stream up to its `end`. */
   private readonly sent: { readonly kind: 'produce' | 'join'; readonly id: number; readonly end: number }[] = []
   private readonly chunkEnds: number[] = [0]
   private sentBytes = 0
@@ -46,12 +46,12 @@ class Client {
     return this.connection.end
   }
 
-  /** Whether it waits for nothing. */
+  /** Whether the client has no outstanding requests, or has disconnected. */
   get isServed(): boolean {
     return this.hasLeft || this.unanswered + this.end.undelivered === 0
   }
 
-  /** The requests of this kind that have reached the node whole. */
+  /** Returns the ids of the requests of this kind that the node has fully received. */
   arrived(kind: 'produce' | 'join'): number[] {
     const arrivedBytes = this.chunkEnds.at(-1 - this.end.undelivered) as number
     return this.sent.filter((one) => one.kind === kind && one.end <= arrivedBytes).map(({ id }) => id)
@@ -124,7 +124,7 @@ class Client {
   }
 }
 
-/** Holds that wait for others last for the whole time. A client that has none of its own is served meanwhile. */
+/** Runs random clients whose waiting requests are never released, and checks that the bystander is still served. */
 function runWithHolds({ world }: GroupHarness, draw: Draw, clients: readonly Client[], bystander: Client): void {
   let askedAt = 0
   for (let step = 0; step < FAULTY_STEPS; step++) {
@@ -140,7 +140,7 @@ function runWithHolds({ world }: GroupHarness, draw: Draw, clients: readonly Cli
   }
 }
 
-/** Whether the request budget becomes empty while the holds last and no new requests come. */
+/** Whether the request budget drains while clients remain blocked and send no new requests. */
 function emptiesBudget({ world, listener }: GroupHarness, clients: readonly Client[]): boolean {
   for (let step = 0; step < FAULTY_STEPS; step++) {
     world.time.pass(STEP_MS)
@@ -150,7 +150,7 @@ function emptiesBudget({ world, listener }: GroupHarness, clients: readonly Clie
   return false
 }
 
-/** Ends all holds but the quotas. Returns the members that have joined. */
+/** Unblocks all clients except for their quotas, and returns the members that have joined. */
 function runHealed({ world, groups, listener }: GroupHarness, clients: readonly Client[]): string[] {
   const { requestBudget } = listener as ServingListener
   const joined: string[] = []

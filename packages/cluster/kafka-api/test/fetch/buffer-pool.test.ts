@@ -134,7 +134,7 @@ describe('the memory of a fetch', () => {
     memory.release()
     memory.readEnded()
     expect(returned).toEqual([])
-    // A read that starts again takes more memory.
+    // A restarted read takes additional memory.
     memory.take(MIB)
     memory.readEnded()
     expect(returned).toHaveLength(3)

@@ -6,7 +6,7 @@ import type { FakeReplica } from '../fake-replica.ts'
 import { batch, fetchRequest, harness } from '../harness.ts'
 import type { FetchChange, FetchPosition, Harness, TestClient } from '../harness.ts'
 
-/** The content of a compacted log: a number is a gap of that many offsets, a text is a record. */
+/** The content of a compacted log. A number is a gap of that many offsets, and a string is a record. */
 type Content = readonly (number | string)[]
 
 const LARGE = 'x'.repeat(5000)
@@ -27,7 +27,7 @@ function add(replica: FakeReplica, content: Content): void {
 
 type CompactedLog = Harness & { readonly replicas: readonly FakeReplica[]; readonly client: TestClient }
 
-/** A topic `t` with one partition for each content. */
+/** Creates the topic `t` with one partition per argument. */
 function compacted(...contents: readonly Content[]): CompactedLog {
   const made = harness()
   const replicas = made.broker.topic('t', contents.length)

@@ -57,7 +57,7 @@ describe('batch validation', () => {
     of.broker.topic('t')
     setTopicSetting(of, 'max.decompressed.message.bytes', '50')
     const client = of.connect()
-    // Such a record has nine bytes besides its value.
+    // Each of these records has nine bytes of overhead besides its value.
     const [fits, large] = ['x'.repeat(41), 'x'.repeat(42)]
     expect(produce(client, batch([fits, fits], { codec: 'gzip' })).errorCode).toBe(ErrorCode.NONE)
     expect(produce(client, batch([large])).errorCode).toBe(ErrorCode.NONE)

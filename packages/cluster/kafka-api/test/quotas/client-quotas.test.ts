@@ -101,7 +101,7 @@ describe('a consumer', () => {
     const first = client.ask(FetchApi, 11, fetchRequest(positions(0), { sessionEpoch: 0 }))
     expect(first.throttleTimeMs).toBe(0)
     const { sessionId } = first
-    // At most what is allowed in ten seconds.
+    // The response holds at most ten seconds' worth of the quota.
     const bytes = fetchedPartitions(first)[0]?.records?.length ?? 0
     expect(bytes).toBeGreaterThan(15_000)
     expect(bytes).toBeLessThanOrEqual(20_000)

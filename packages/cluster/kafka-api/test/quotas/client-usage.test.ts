@@ -28,10 +28,10 @@ function usage(limit: number) {
 it('a client that keeps the node busy for a larger share than its quota has to wait, for a second at most', () => {
   const { created, work } = usage(10)
   work(900)
-  // 0.9 of 10.9 seconds are 8 %.
+  // The client has used 0.9 of 10.9 seconds, which is 8 %.
   expect(created.responded()).toBe(0)
   work(200)
-  // 1.1 of 10.1 seconds are 11 %.
+  // The client has used 1.1 of 10.1 seconds, which is 11 %.
   expect(created.responded()).toBe(900)
   work(5000)
   expect(created.responded()).toBe(1000)

@@ -92,7 +92,7 @@ describe('the connections of a node', () => {
     const { world, quotas: all } = quotas({ 'max.connection.creation.rate': '10' })
     const waits = Array.from({ length: 130 }, () => all.admit('CLIENTS', 'a'))
     const delays = waits.flatMap((one) => ('waitMs' in one ? [one.waitMs] : []))
-    // A hundred in ten seconds are allowed at once, and ten more wait up to a second.
+    // A hundred connections in ten seconds are admitted at once, and ten more wait for up to a second.
     expect(delays.filter((ms) => ms === 0)).toHaveLength(100)
     expect(delays).toHaveLength(110)
     expect(delays.at(-1)).toBe(1000)

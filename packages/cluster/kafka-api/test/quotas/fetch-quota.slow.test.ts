@@ -4,7 +4,7 @@ import { fetchedPartitions, fetchRequest, fill, type Harness, harness, type Test
 
 const RATE = 10_000
 const SECONDS = 200
-/** With the burst of ten seconds. */
+/** The total bytes that the quota allows, including the ten-second burst. */
 const ALLOWED = RATE * (SECONDS + 10)
 
 /** Fetches the same records again and again, and so never catches up. */
@@ -13,7 +13,7 @@ class Consumer {
   longestWaitMs = 0
   readonly client: TestClient
   private readonly topic: string
-  /** In bytes per second. */
+  /** The rate at which the consumer tries to read, in bytes per second. */
   private readonly demand: number
   private isWaiting = false
 
@@ -102,7 +102,10 @@ describe('consumers that share a quota', () => {
 describe('a consumer at its quota gets records of all partitions with a backlog', () => {
   const TOPICS = ['a', 'b']
 
-  /** How often each topic has had records after the burst was used up. `requestOf` gets the number of the fetch, and the session. */
+  /**
+   * Counts how often each topic returned records after the burst was used up. `requestOf` builds a request from the
+   * fetch number and session id.
+   */
   function served(requestOf: (at: number, sessionId: number) => ReturnType<typeof fetchRequest>): number[] {
     const of = harness()
     const client = of.connect()

@@ -35,7 +35,7 @@ export function scene(options: HarnessOptions = {}): Scene {
   return { ...made, first: of(0), second: of(1), member: (id) => new Member(made.connect(), id) }
 }
 
-/** A member of the group `workers`. It counts its session epoch, unless a request sets one. */
+/** A member of the group `workers`. It advances its session epoch automatically unless a request overrides it. */
 export class Member {
   readonly client: TestClient
   private readonly id: string

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ClientTable } from '../../src/traffic/client-table.ts'
 
-/** Lets a client write records in so many requests. */
+/** Records `requests` produce requests for a client. */
 function write(table: ClientTable, clientId: string, requests: number): void {
   const client = table.find('alice', clientId)
   client.recordsIn += requests

@@ -18,21 +18,25 @@ import { supports } from '../records/levels.ts'
 
 type Request = RequestOf<'balanceReplicas'>
 
-/** The pause between two rounds of passes is `auto.balance.delay.ms`, within these bounds. */
+/** The bounds on the pause between balancing rounds, which is otherwise `auto.balance.delay.ms`. */
 const MIN_PAUSE_MS = 1_000
 const MAX_PAUSE_MS = 60_000
-/** A large cluster that is even rests longer, so that checking it takes a small share of the controller's time. */
+/**
+ * The pause per partition in a balanced cluster, so that checking a large cluster takes little of the controller's
+ * time.
+ */
 const PAUSE_MS_PER_PARTITION = 1
 
 /**
- * One bounded step of automatic balancing. The balancer passes over all partitions with one goal after the other, repeats a pass until it
- * changes nothing, and then rests:
+ * Runs one bounded step of automatic balancing. The balancer works through these goals in order, repeating a pass over
+ * all partitions until it changes nothing, and then pauses:
  *
  * 1. `replace`: rebuild the replicas of lost brokers.
- * 2. `replicas`: spread replicas across racks, and even them out. Like the next, only in a cluster that has been calm for a while.
- * 3. `leaders`: even out the preferred leaders, which copies nothing.
+ * 2. `replicas`: spread replicas across racks, and even them out.
+ * 3. `leaders`: even out the preferred leaders, which copies no data.
  *
- * A broker that changes, or a reassignment by an operator, starts the round again.
+ * Goals 2 and 3 apply only after the cluster has been stable for a while. A broker change or a manual reassignment
+ * restarts the round.
  */
 export function balanceReplicas(
   { state, config }: { readonly state: ImageState; readonly config: { readonly properties: Properties } },
@@ -66,7 +70,8 @@ class Step {
     const stop = settings.isEnabled ? this.upgradeProblem() : 'automatic balancing is off'
     moves.cancel((topic) => stop ?? (settings.excludedTopics.has(topic) ? `topic ${topic} is excluded` : null))
     const hold = stop ?? watch.outage
-    // The loads are counted from the state, which does not show the moves that were just cancelled.
+    // After a cancellation, leave the search to the next step, because the state used to count loads does not reflect
+    // it yet.
     const hasMore = hold === null && (moves.changes.length > 0 || this.search())
     const status = this.status(hold)
     const next = { status, moves: moves.running, lost: watch.lost, bytesPerSecond: settings.bytesPerSecond }
@@ -83,12 +88,12 @@ class Step {
     progress.seen = watch.seen
     if (watch.hasChanged || moves.hasOperator) Object.assign(progress, { calmSinceMs: nowMs, isEven: false })
     if (watch.hasChanged) progress.pass = null
-    // The pass may have skipped that partition while it was moving.
+    // Repeat the pass when a move completes, because the pass may have skipped the partition while it was moving.
     if (moves.hasCompleted && progress.pass !== null) progress.pass = { ...progress.pass, hasChanged: true }
     if (watch.hasChanged || moves.hasCompleted || (moves.hasOperator && wasBalanced)) progress.restsUntilMs = nowMs
   }
 
-  /** A leader of an older release would not throttle the moves. */
+  /** Returns a reason to wait if any broker runs an older release, which would not throttle the moves as a leader. */
   private upgradeProblem(): string | null {
     const older = [...this.state.brokers.values()].filter(
       (one) => !one.fenced && !supports(one.protocolVersion, 'balancer'),
@@ -142,7 +147,10 @@ class Step {
     return 'changed'
   }
 
-  /** A move completes only when all its replicas are in sync, so one with another replica that lags would only block its slot. */
+  /**
+   * Chooses replacements for a partition's replicas on lost brokers. It skips a partition with another lagging replica,
+   * whose move could not complete and would only occupy a slot.
+   */
   private replacement(partition: PartitionImage, gone: readonly number[], loads: Loads): Choice | null {
     const { leader, isr, addingReplicas, staleLeaderEpoch } = partition
     const replicas = targetReplicas(partition)
@@ -151,7 +159,10 @@ class Step {
     return loads.replacement(replicas, gone)
   }
 
-  /** Only healthy partitions move for the sake of balance. Those of a cordoned broker belong to its drain. */
+  /**
+   * Chooses a move that improves the balance. It skips unhealthy partitions, and leaves partitions on a cordoned broker
+   * to that broker's drain.
+   */
   private chooseBalancingMove(partition: PartitionImage, goal: Goal, loads: Loads): Choice | null {
     const { replicas, isr } = partition
     if (isReassigning(partition) || isr.length < replicas.length) return null
@@ -159,7 +170,10 @@ class Step {
     return choice === null || replicas.some((id) => isCordoned(this.state, id)) ? null : choice
   }
 
-  /** Evening out can take days, and must not keep the replicas that could not be replaced earlier from being tried again. */
+  /**
+   * Waits for a free move slot. A balancing pass can take days, so it is abandoned after a while if failed replacements
+   * need to be retried.
+   */
   private waitForCapacity({ goal, sinceMs }: Pass): false {
     const { progress } = this
     if (goal !== 'replace' && progress.stuck > 0 && this.request.nowMs - sinceMs >= MAX_PAUSE_MS) progress.pass = null

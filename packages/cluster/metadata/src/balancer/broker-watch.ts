@@ -5,9 +5,12 @@ import type { ImageState } from '../image/state.ts'
 import type { SeenBroker } from './progress.ts'
 import { isLostBroker, type BalancerSettings } from './stored.ts'
 
-/** Cancelled moves free a full disk again. Without this pause the same partitions would fill it over and over. */
+/**
+ * How long a broker receives no replicas after its disk was full. Cancelling its moves frees the disk, so without a
+ * pause the same partitions would fill it over and over.
+ */
 const FULL_PAUSE_MS = 3_600_000
-/** A longer list of brokers is cut in messages. */
+/** The maximum number of brokers named in a message. */
 const MAX_NAMED = 10
 
 export interface BrokerWatchDeps {
@@ -21,9 +24,9 @@ export interface BrokerWatchDeps {
 export class BrokerWatch {
   readonly seen = new Map<number, SeenBroker>()
   readonly lost = new Set<number>()
-  /** Whether a broker is in another condition than at the previous step. */
+  /** Whether any broker's condition has changed since the previous step. */
   readonly hasChanged: boolean
-  /** Why this looks like an outage, which copying would only make worse; null if it does not. */
+  /** Why the cluster appears to be in an outage, which copying replicas would only worsen. Null if it does not. */
   readonly outage: string | null
   private readonly deps: BrokerWatchDeps
   /** The brokers that are down and have replicas. */
@@ -40,13 +43,13 @@ export class BrokerWatch {
       seen.size !== this.seen.size || [...this.seen].some(([id, now]) => seen.get(id)?.condition !== now.condition)
   }
 
-  /** Why the cluster must not be balanced: a broker is down that may come back. Null if none is. */
+  /** Returns a reason to postpone balancing if a broker is down but may come back, or else null. */
   get downBrokerProblem(): string | null {
     const awaited = this.down.filter(({ id }) => !this.lost.has(id))
     return awaited.length === 0 ? null : `${brokersText(awaited)} down`
   }
 
-  /** Whether the broker gets replicas and leaderships. */
+  /** Whether the balancer may give this broker replicas and leaderships. */
   acceptsReplicas(id: number): boolean {
     const { state, nowMs } = this.deps
     const broker = state.brokers.get(id)
@@ -100,7 +103,7 @@ export class BrokerWatch {
   }
 }
 
-/** `broker 1 is`, or `brokers 1, 2 are`. */
+/** Formats the start of a message, such as `broker 1 is` or `brokers 1, 2 are`. */
 export function brokersText(brokers: readonly BrokerImage[]): string {
   const ids = brokers.map(({ id }) => id).toSorted((a, b) => a - b)
   if (ids.length === 1) return `broker ${ids[0]} is`

@@ -3,7 +3,7 @@ import type { ImageState } from '../image/state.ts'
 import type { BrokerWatch } from './broker-watch.ts'
 import type { BalancerMove } from './stored.ts'
 
-/** Smaller differences between brokers are left alone, so that not every new or deleted topic moves data. */
+/** The relative imbalance that is tolerated between brokers, so that not every new or deleted topic moves data. */
 const TOLERANCE = 0.02
 
 /** The new replicas of a partition, and why it gets them. */
@@ -18,9 +18,11 @@ interface Load extends RackedBroker {
 }
 
 /**
- * The replicas and preferred leaders of the open brokers as they will be after the moves in progress, and the changes that improve them.
- * Each choice lowers the first of these that it changes, so no sequence of choices returns to an earlier assignment: the replicas on lost
- * brokers, the replicas that share a rack, the sum of the squared replica counts, the sum of the squared leader counts.
+ * Counts the replicas and preferred leaders that each available broker will have after the running moves, and proposes
+ * improvements.
+ *
+ * Balancing cannot cycle, because each choice lexicographically lowers this tuple: replicas on lost brokers, replicas
+ * that share a rack, the sum of squared replica counts, and the sum of squared leader counts.
  */
 export class Loads {
   private readonly state: ImageState
@@ -41,7 +43,7 @@ export class Loads {
     this.findFewest()
   }
 
-  /** Counts a change that was decided. */
+  /** Updates the loads for a newly chosen move. */
   count(from: readonly number[], to: readonly number[]): void {
     for (const id of from) this.add(id, 'replicas', -1)
     for (const id of to) this.add(id, 'replicas', 1)
@@ -50,12 +52,12 @@ export class Loads {
     this.findFewest()
   }
 
-  /** Replaces the brokers in `gone`. Null if one has no successor that keeps the spread across racks. */
+  /** Replaces the brokers in `gone`. Returns null if any of them has no replacement that preserves the rack spread. */
   replacement(replicas: readonly number[], gone: readonly number[]): Choice | null {
     const { planner, state } = this
     const to = planner.replace(replicas, gone, byReplicas)
     if (to === null) return null
-    // The rack of an unregistered broker is unknown, so any rack may succeed it.
+    // The rack of an unregistered broker is unknown, so its replacement may be in any rack.
     const registered = replicas.filter((id) => state.brokers.has(id))
     const successors = planner.replace(registered, gone, byReplicas) as readonly number[]
     if (planner.rackPairs(successors) > planner.rackPairs(registered)) return null

@@ -10,7 +10,7 @@ import type { Choice } from './loads.ts'
 import type { BalancerChange } from './progress.ts'
 import { type BalancerMove, balancerState, isCopyingTo, moveKey } from './stored.ts'
 
-/** The changes of one step become one note, which must fit into the value of a setting. */
+/** The size limit for one step's changes. They form one audit entry, which must fit into a setting's value. */
 const NOTE_CHARACTERS = 8_000
 
 export interface MovesDeps {
@@ -20,15 +20,18 @@ export interface MovesDeps {
   readonly wallMs: number
 }
 
-/** The balancer's own reassignments, and what one step changes about them. It never touches those of an operator. */
+/**
+ * Tracks the balancer's own reassignments and the current step's changes to them. Manual reassignments are never
+ * touched.
+ */
 export class Moves {
-  /** By {@link moveKey}. */
+  /** The moves in progress, keyed by {@link moveKey}. */
   readonly running = new Map<string, BalancerMove>()
   readonly records: MetadataRecord[] = []
   readonly changes: BalancerChange[] = []
   /** Whether a move has completed since the previous step. */
   readonly hasCompleted: boolean = false
-  /** Whether an operator has reassignments in progress, or has just cancelled or replaced one of the balancer. */
+  /** Whether an operator has reassignments in progress, or has just cancelled or replaced a balancer move. */
   readonly hasOperator: boolean = false
   private readonly deps: MovesDeps
   /** The running moves that only wait: for a leader, for a target that is down, or for an old replica to be in sync. */
@@ -50,7 +53,9 @@ export class Moves {
     if (state.partitionsByCondition('reassigning').size > this.running.size) this.hasOperator = true
   }
 
-  /** How many moves copy records. The others may wait for good, so they must not keep further moves from starting. */
+  /**
+   * The number of moves that are copying records. Idle moves may wait forever, so they do not count against the limit.
+   */
   get copying(): number {
     return this.running.size - this.idle.size
   }
@@ -67,8 +72,9 @@ export class Moves {
   }
 
   /**
-   * Takes back the new replicas that cannot catch up, or all of those of a topic that has a `reasonOf`. A replica that has caught up stays, because
-   * acknowledged records may depend on it, and so does every replica of a partition without a leader.
+   * Cancels new replicas that cannot catch up, and all new replicas of topics for which `reasonOf` returns a reason.
+   * Replicas that have caught up are kept, because acknowledged records may depend on them. Leaderless partitions are
+   * left alone.
    */
   cancel(reasonOf: (topic: string) => string | null): void {
     for (const move of this.running.values()) {
@@ -117,7 +123,7 @@ export class Moves {
   }
 }
 
-/** `to`, with each broker that stays at its position in `from`. A cancellation relies on that. */
+/** Reorders `to` so that each remaining broker keeps its position in `from`. Cancelling a move relies on this. */
 function keepPositions(from: readonly number[], to: readonly number[]): readonly number[] {
   const added = to.filter((id) => !from.includes(id))
   return from.map((id) => (to.includes(id) ? id : (added.shift() as number)))

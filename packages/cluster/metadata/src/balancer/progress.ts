@@ -19,7 +19,7 @@ export interface Pass {
 
 /** What a controller has seen of a broker. */
 export interface SeenBroker {
-  /** Differs after any change that matters for balancing. */
+  /** A fingerprint of the broker's state, which changes with anything that matters for balancing. */
   readonly condition: string
   readonly downSinceMs: number | null
   /** The start of the current downtime, not counting an outage of many brokers. */
@@ -28,14 +28,14 @@ export interface SeenBroker {
 }
 
 /**
- * What one step of the balancer passes to the next. It is not stored: its times are those of the controller's monotonic clock, and a new
- * controller that starts without it only waits and searches again.
+ * The state that one balancer step passes to the next. It is not persisted, because its times come from the
+ * controller's monotonic clock, and a new controller can simply wait and search again.
  */
 export interface BalancerProgress {
   readonly seen: ReadonlyMap<number, SeenBroker>
-  /** The last change of a broker, or reassignment by an operator. */
+  /** The time of the last broker change or manual reassignment. */
   readonly calmSinceMs: number
-  /** Null during a rest. */
+  /** The current pass, or null between rounds. */
   readonly pass: Pass | null
   readonly restsUntilMs: number
   /** How many partitions of lost brokers the last search could not move. */
@@ -57,9 +57,9 @@ export interface BalancerChange {
 /** The request for one step of the balancer, and its response. */
 export interface BalancerStep {
   request: {
-    /** That of the previous response; null for the first step of a controller. */
+    /** The progress from the previous response, or null for a controller's first step. */
     readonly progress: BalancerProgress | null
-    /** The time of the monotonic clock. */
+    /** The current time on the monotonic clock. */
     readonly nowMs: number
     readonly wallMs: number
     /** The node id of the controller. */
@@ -68,7 +68,7 @@ export interface BalancerStep {
   response: {
     readonly progress: BalancerProgress
     readonly changes: readonly BalancerChange[]
-    /** Whether the next step has work at once. */
+    /** Whether the next step should run immediately. */
     readonly hasMore: boolean
   }
 }

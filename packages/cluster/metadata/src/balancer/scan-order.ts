@@ -5,8 +5,8 @@ import type { ReplicaName } from '../requests.ts'
 const GOLDEN_SECTION = 0.618_033_988_75
 
 /**
- * An order of all partitions in which every stretch has a proportional part of each topic. In the order of the topics, a new broker would get
- * all of the first topics, with all their traffic, and nothing of the others.
+ * Orders all partitions so that any stretch contains a proportional share of each topic. Scanning topic by topic would
+ * give a new broker all of the first topics, with all their traffic, and none of the rest.
  */
 export class ScanOrder {
   readonly length: number
@@ -22,13 +22,13 @@ export class ScanOrder {
       this.ends.push((length += partitions.length))
     }
     this.length = length
-    // A stride without a common divisor reaches each partition once.
+    // A stride that is coprime to the length visits each partition exactly once.
     let stride = Math.max(1, Math.round(length * GOLDEN_SECTION))
     while (gcd(stride, length) !== 1) stride++
     this.stride = stride
   }
 
-  /** Its topic may have been deleted since the scan order was built. */
+  /** Returns the partition at this position. Its topic may have been deleted since the order was built. */
   at(position: number): ReplicaName {
     const { ends } = this
     const index = (position * this.stride) % this.length

@@ -14,7 +14,7 @@ import { ONLY_ROW, type TableName, type TableRows } from '../records/table-recor
 
 type Tables = Pick<ClusterImage, 'table'>
 
-/** A note stays for this many later ones, which is far longer than its broker needs to see it. */
+/** The number of audit entries kept. It leaves ample time for a broker to copy each entry to the audit log. */
 const KEPT_NOTES = 50
 
 /** The `auto.balance` settings. */
@@ -25,7 +25,7 @@ export interface BalancerSettings {
   readonly excludedTopics: ReadonlySet<string>
   readonly maxDownBrokers: number
   readonly maxMoves: number
-  /** Infinite if brokers are never replaced. */
+  /** How long a broker must be down before its replicas are rebuilt elsewhere. Infinity disables this. */
   readonly replaceAfterMs: number
 }
 
@@ -35,7 +35,7 @@ export interface BalancerMove {
   readonly partition: number
   readonly from: readonly number[]
   readonly to: readonly number[]
-  /** The wall time of its start. */
+  /** The wall-clock time at which the move started. */
   readonly sinceMs: number
 }
 
@@ -43,22 +43,28 @@ export interface BalancerMove {
 export interface BalancerStatus {
   /** `blocked`: replicas of a lost broker cannot be replaced. */
   readonly state: 'off' | 'balanced' | 'moving' | 'waiting' | 'blocked'
-  /** Why it is waiting or blocked. */
+  /** Why the balancer is waiting or blocked. */
   readonly reason: string | null
 }
 
 /** The balancer's state in the metadata. */
 export interface BalancerState {
   readonly status: BalancerStatus
-  /** By {@link moveKey}. */
+  /** The moves in progress, keyed by {@link moveKey}. */
   readonly moves: ReadonlyMap<string, BalancerMove>
-  /** The rate of the moves. The controller publishes it, so that it is the same for all brokers whatever their files say. */
+  /**
+   * The rate limit for moves. The controller publishes it so that all brokers agree, whatever their own configuration
+   * says.
+   */
   readonly bytesPerSecond: number
 }
 
-/** The changes of one decision, for the audit log. Controllers cannot write to topics, so the note names a broker that does. */
+/**
+ * The changes of one decision, for the audit log. Controllers cannot write to topics, so the entry names a broker to
+ * write it.
+ */
 export interface BalancerAuditEntry {
-  /** The wall time. */
+  /** The wall-clock time of the decision. */
   readonly atMs: number
   readonly controller: number
   readonly writer: { readonly id: number; readonly epoch: number }
@@ -67,7 +73,9 @@ export interface BalancerAuditEntry {
 
 export const OFF: BalancerStatus = { state: 'off', reason: null }
 
-/** The cluster-wide settings, or else those in the controller's file. */
+/**
+ * Reads the balancer settings from the cluster-wide configuration, falling back to the controller's properties file.
+ */
 export function balancerSettings(image: Pick<ClusterImage, 'configs'>, file: Properties): BalancerSettings {
   const properties = mergeLayers(image.configs({ kind: 'broker', name: '' }), file)
   const text = (name: string): string => brokerConfigValue(properties, `auto.balance.${name}`)
@@ -88,7 +96,9 @@ export function moveKey({ topicId, partition }: Pick<BalancerMove, 'topicId' | '
   return `${topicId}/${partition}`
 }
 
-/** Whether a new replica of a move gets records now. Only then does it take a slot among the moves, and a share of their rate. */
+/**
+ * Whether a move's new replica is receiving records. Only then does the move use a slot and a share of the rate limit.
+ */
 export function isCopyingTo(
   image: Pick<ClusterImage, 'brokers'>,
   { leader, isr }: PartitionImage,
@@ -125,7 +135,7 @@ export function stateRecords(
   ]
 }
 
-/** The records after which a table has exactly these rows. The rows must not contain objects. */
+/** Yields the records that replace a table's contents with these rows. The rows must not contain nested objects. */
 function* replaceRows<N extends TableName>(
   image: Tables,
   name: N,
@@ -140,7 +150,7 @@ function* replaceRows<N extends TableName>(
   }
 }
 
-/** The latest notes whose number is above `after`, the oldest first. */
+/** Returns the retained audit entries numbered above `after`, oldest first. */
 export function balancerAuditEntries(
   image: Tables,
   after: number,
@@ -151,7 +161,7 @@ export function balancerAuditEntries(
     .toSorted((a, b) => a.number - b.number)
 }
 
-/** The records that add a note and remove the oldest. */
+/** Returns the records that add an audit entry and remove the oldest entries. */
 export function auditRecords(image: Tables, note: BalancerAuditEntry): readonly MetadataRecord[] {
   const numbers = [...image.table('balancerAudit').keys()].map(Number)
   const next = Math.max(0, ...numbers) + 1

@@ -18,17 +18,24 @@ export const OLDEST_PROTOCOL = 1
 /** The listener name under which a broker registers its address for other nodes. */
 export const PEER_LISTENER = 'PEER'
 
-/** Far more than a cluster allocates while a broker is away. */
+/**
+ * The number of producer ids to skip after metadata loss. It far exceeds what a cluster allocates while a broker is
+ * down.
+ */
 const UNSEEN_PRODUCER_IDS = 1_000_000_000
 
-/** The endpoint of a broker for other nodes. A listener for clients can have the same name. That one comes first in the list. */
+/**
+ * Returns the endpoint that a broker offers to other nodes. It takes the last match, because a client listener with the
+ * same name would come first.
+ */
 export function findPeerEndpoint<E extends { readonly name: string }>(endpoints: readonly E[]): E | undefined {
   return endpoints.findLast(({ name }) => name === PEER_LISTENER)
 }
 
 /**
- * Registers a new incarnation of a broker. The index of the last entry is its broker epoch. By then the old incarnation is out of
- * leaderships and ISRs, and replicas that the new one has lost are out of the ELR. The broker starts fenced.
+ * Registers a new incarnation of a broker, which starts fenced. Its broker epoch is the index of the decision's last
+ * log entry. By that entry, the old incarnation has left all leaderships and ISRs, and any lost replicas have left the
+ * ELR.
  */
 export function* registerBroker(
   context: MachineContext,
@@ -57,15 +64,19 @@ export function* registerBroker(
 }
 
 /**
- * Fences a broker before a split decision withdraws the trust in its replicas. If the decision ends half way, the next controller would
- * otherwise elect the broker where it was the last leader, and discard what only other replicas have.
+ * Fences a broker before a split decision marks its replicas as untrusted. Otherwise, if the decision were interrupted,
+ * the next controller would elect the broker as the last known leader and discard records that only other replicas
+ * have.
  */
 function* fenceFirst(context: MachineContext, broker: BrokerImage): Generator<readonly MetadataRecord[], void, void> {
   if (!context.splitter.splits || broker.fenced) return
   yield* context.splitter.endPart(yield* brokerRecords(context, broker, { ...broker, fenced: true }))
 }
 
-/** A broker that knows of more producer ids than the metadata proves that these were lost, for example after a restore from backup. */
+/**
+ * Skips ahead in the producer ids if a broker has seen ids that the metadata lacks. That means that allocations were
+ * lost, for example in a restore from backup.
+ */
 function skippedProducerIds({ state }: MachineContext, request: RegisterBroker): MetadataRecord[] {
   const nextProducerId = (request.nextProducerId ?? 0) + UNSEEN_PRODUCER_IDS
   if ((request.nextProducerId ?? 0) <= state.nextProducerId || !Number.isSafeInteger(nextProducerId)) return []
@@ -131,7 +142,7 @@ function registration(request: RegisterBroker, known: Pick<BrokerImage, 'generat
   }
 }
 
-/** Adds the directories in which the broker had replicas to `used`. */
+/** Decides the partition changes for a broker's registration, and adds the directories of its replicas to `used`. */
 // oxlint-disable-next-line max-params -- one pass over the partitions has two results.
 function partitionChanges(
   { state, config, splitter }: MachineContext,
@@ -159,10 +170,10 @@ function partitionChanges(
     const directory = directoryOf(partition, brokerId)
     used.add(directory)
     const older = outdated.includes(directory) ? { untrusted: itself, restored: itself } : {}
-    // A backup that was made file by file is often damaged, too.
+    // A replica can be both restored and damaged, which is common with file-by-file backups.
     if (damaged.size > 0 && damaged.has(partitionIdKey(partition)))
       return { ...older, untrusted: itself, damaged: itself }
-    // It is also unknown whether an offline directory was closed cleanly.
+    // In page-cache mode, an offline directory counts as lost too, because it may not have been closed cleanly.
     const lost = !directories.includes(directory) && (fromMemory || !isOffline(broker, directory))
     return lostMemory || lost ? { ...older, untrusted: itself } : older
   }
@@ -210,7 +221,7 @@ export function reportGenerations(
   return { records: generations === broker.generations ? [] : [{ name: 'brokerChange', value }], response: succeeded }
 }
 
-/** BROKER_ID_NOT_REGISTERED, STALE_BROKER_EPOCH or NONE. */
+/** Checks a broker epoch. Returns BROKER_ID_NOT_REGISTERED, STALE_BROKER_EPOCH or NONE. */
 export function epochError(broker: BrokerImage | undefined, brokerEpoch: number): ErrorCode {
   if (broker === undefined) return ErrorCode.BROKER_ID_NOT_REGISTERED
   return broker.epoch === brokerEpoch ? ErrorCode.NONE : ErrorCode.STALE_BROKER_EPOCH
@@ -249,7 +260,10 @@ function staysFenced(broker: BrokerImage, request: RequestOf<'heartbeat'>): bool
   return request.appliedIndex < broker.epoch || request.wantShutdown || broker.shuttingDown
 }
 
-/** The records for a changed broker and for its partitions. `changed` is notified of each partition, unless the broker leaves. */
+/**
+ * Builds the records for a changed broker and its partitions. `changed` is called for each changed partition, except
+ * when the broker becomes inactive.
+ */
 // oxlint-disable-next-line max-params -- only a heartbeat has the last one.
 function* brokerRecords(
   context: MachineContext,
@@ -305,8 +319,8 @@ export function* fenceBrokers(context: MachineContext, { brokers }: RequestOf<'f
 }
 
 /**
- * Removes a broker that will not come back. Its replicas stay in the assignments, but they are no longer treated as complete. If it comes back
- * after all, it leads again where it was the last leader and nobody else could be elected.
+ * Removes a broker that will not come back. Its replicas stay assigned, but are no longer trusted to be complete. If it
+ * does return, it again leads the partitions where it was the last leader and no other replica could be elected.
  */
 export function* unregisterBroker(
   context: MachineContext,

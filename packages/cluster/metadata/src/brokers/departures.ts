@@ -15,21 +15,26 @@ interface BrokerLeaving {
   readonly brokerId: number
 }
 
-/** The rule searches the brokers of a record for each replica. If more leave, a record names only those in the ISRs of its partitions. */
+/**
+ * If more brokers than this leave, each record lists only the brokers in its own partitions' ISRs. That keeps the list
+ * short, because the leave rule searches it once per replica.
+ */
 const FEW_BROKERS = 8
-/** The size of a range of topics, in parts. A smaller one needs more records. */
+/** The number of decision parts per range of topics. Smaller ranges would need more records. */
 const RANGE_PARTS = 5
 
 /**
- * Takes brokers out of leaderships and ISRs, all at once, so that no leadership moves from one of them to another. `gone` has them as they
- * will be. A split decision records the cause: each part is one `brokersLeave` record and the exceptions from its rule.
+ * Removes brokers from leaderships and ISRs all at once, so that leadership never moves between two departing brokers.
+ * `gone` holds their new states. In a split decision, each part is one `brokersLeave` record, plus explicit changes
+ * where the leave rule gives the wrong result.
  */
 export function* removeFromIsrs(context: MachineContext, gone: readonly BrokerImage[]): PartSteps {
   const { state, config, splitter } = context
   const decider = new PartitionDecider(state, config.properties, { brokers: gone })
   const minIsr = effectiveMinIsr(new Map(), state.configs({ kind: 'broker', name: '' }))
   const leaving = { gone: new Set(gone.map(({ id }) => id)), minIsr }
-  // If most brokers leave, most partitions are in several runs, and the exceptions for them would fill the log.
+  // Use ranges only if at most half the brokers leave. Otherwise most partitions would be covered by several records,
+  // and their exceptions would flood the log.
   if (splitter.splits && gone.length > FEW_BROKERS && 2 * gone.length <= state.brokers.size)
     return yield* leaveByRanges(context, leaving, decider)
   const done = new Set<number>()
@@ -38,7 +43,7 @@ export function* removeFromIsrs(context: MachineContext, gone: readonly BrokerIm
   let open: MetadataRecord[] = []
   for (const { id } of gone) {
     if (splitter.splits) {
-      // The rule reads a broker's partitions as the parts before have left them.
+      // End the open part first, because the leave rule must see the changes made for earlier brokers.
       if (done.size > 0) open = yield* splitter.endPart(open)
       open = yield* leaveInParts(context, { ...leaving, brokerId: id }, decide)
     } else open = yield* splitter.each(state.partitionsOf(id), decide, open)
@@ -48,8 +53,8 @@ export function* removeFromIsrs(context: MachineContext, gone: readonly BrokerIm
 }
 
 /**
- * Takes all brokers out of one range of topics before the next. Broker by broker, every node would go through the whole image once for each
- * of them, and miss the CPU's caches at each partition.
+ * Removes all departing brokers from one range of topics at a time. Going broker by broker would make every node scan
+ * the whole image once per broker, with a CPU cache miss at each partition.
  */
 function* leaveByRanges(
   { state, splitter }: MachineContext,
@@ -66,7 +71,7 @@ function* leaveByRanges(
         run.add(partition, partition.replicas.some((id) => done.has(id)) ? null : decider.change(partition, {}))
         splitter.visited++
         if (!splitter.isFull) continue
-        // Before the next partition is read, because another run of this part may change it.
+        // End the part before reading the next partition, because another run in this part may change that partition.
         yield* splitter.endPart(partRecords(runs.splice(0)))
         run = null
       }
@@ -76,12 +81,15 @@ function* leaveByRanges(
   return partRecords(runs)
 }
 
-/** The exceptions come last, because one may complete a reassignment and so change which partitions a broker has. */
+/**
+ * Returns a part's records with the explicit changes last. Such a change may complete a reassignment, which alters the
+ * partitions that a rule record would cover.
+ */
 function partRecords(runs: readonly LeaveRun[]): MetadataRecord[] {
   return [...runs.flatMap((run) => run.ruleRecord() ?? []), ...runs.flatMap(({ explicit }) => explicit)]
 }
 
-/** One part for each run of a broker's partitions. Each partition is garbage before the next one is read. */
+/** Emits one part per run of a broker's consecutive partitions. It holds only one partition object at a time. */
 function* leaveInParts(
   { state, splitter }: MachineContext,
   leaving: BrokerLeaving,
@@ -137,7 +145,7 @@ class LeaveRun {
   }
 }
 
-/** Whether both changes lead to the same state. The type makes a new field of the record an error here. */
+/** Whether both changes lead to the same state. The type makes this fail to compile if the record gains a field. */
 function isSameChange(old: PartitionImage, a: Change, b: Change): boolean {
   const same: Record<Exclude<keyof Change, 'topicId' | 'partition'>, boolean> = {
     leader: a.leader === b.leader,

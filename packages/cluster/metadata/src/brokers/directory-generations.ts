@@ -5,9 +5,9 @@ import type { RegisterBroker } from '../requests.ts'
 type Registering = Pick<RegisterBroker, 'directories' | 'generations'>
 
 /**
- * The log directories whose generation is smaller than the last one that the broker reported: they were restored from older copies. A directory
- * without a generation may be complete, because it never got one or its broker could not read the generation. An outdated directory stays
- * outdated until it gets a new generation, even if the broker restarts in between.
+ * Returns the log directories that were restored from older copies, as shown by a generation below the last reported
+ * one. A directory without a generation is not outdated, because it may never have had one, or the broker could not
+ * read it. A directory stays outdated across restarts until it gets a new generation.
  */
 export function outdatedDirectories({ generations }: Registering, old: BrokerImage | undefined): readonly Uuid[] {
   if (old === undefined) return []
@@ -32,7 +32,7 @@ export function nextGenerations(
   return [...generations, ...offline.filter(({ directoryId }) => used.has(directoryId))]
 }
 
-/** The generations after a broker reported new ones; the same list if none of them is newer. */
+/** Merges newly reported generations into the known ones. Returns `known` itself if none is newer. */
 export function mergeGenerations(
   known: readonly DirectoryGeneration[],
   reported: readonly DirectoryGeneration[],
@@ -42,7 +42,7 @@ export function mergeGenerations(
   return [...newer, ...known.filter(({ directoryId }) => findGeneration(newer, directoryId) === -1)]
 }
 
-/** -1 if there is none. */
+/** Returns a directory's generation, or -1 if it has none. */
 function findGeneration(generations: readonly DirectoryGeneration[], directory: Uuid): number {
   return generations.find(({ directoryId }) => directoryId === directory)?.generation ?? -1
 }

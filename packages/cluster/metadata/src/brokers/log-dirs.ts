@@ -10,9 +10,9 @@ type Configs = Pick<ClusterImage, 'configs' | 'table'>
 export interface LogDirReport {
   readonly directoryId: Uuid
   readonly path: string
-  /** 0 if it is unknown. */
+  /** The free disk space, or 0 if unknown. */
   readonly freeBytes: number
-  /** The broker's server.properties cordons it. */
+  /** Whether the broker's server.properties cordons this directory. */
   readonly isCordonedInFile: boolean
 }
 
@@ -27,7 +27,10 @@ export interface DirectoryAssignment {
 /** Free space is recorded again when it has changed by this fraction. */
 const FREE_SPACE_TOLERANCE = 0.1
 
-/** Each change replaces the table, so a table is grouped by broker only once. */
+/**
+ * Caches each version of the log directory table, grouped by broker. Any change replaces the table, so the cache is
+ * never stale.
+ */
 const BY_BROKER = new WeakMap<object, ReadonlyMap<number, readonly (readonly [string, LogDirReport])[]>>()
 
 /** The last recorded reports of a broker. Empty for a broker of an earlier release. */
@@ -37,7 +40,7 @@ export function reportedLogDirs(image: Configs, brokerId: number): readonly LogD
   return byBroker.get(brokerId)?.map(([, report]) => report) ?? []
 }
 
-/** The records that store these reports. There are none if no placement would change. */
+/** Returns the records that store these reports, or none if the reports would not affect replica placement. */
 export function logDirRecords(image: Configs, brokerId: number, reports: readonly LogDirReport[]): MetadataRecord[] {
   const known = new Map(reportedLogDirs(image, brokerId).map((report) => [report.path, report]))
   const isKnown = ({ path, directoryId, isCordonedInFile, freeBytes }: LogDirReport): boolean => {
@@ -46,7 +49,7 @@ export function logDirRecords(image: Configs, brokerId: number, reports: readonl
     return reports.length === 1 || Math.abs(freeBytes - old.freeBytes) <= old.freeBytes * FREE_SPACE_TOLERANCE
   }
   if (known.size === reports.length && reports.every(isKnown)) return []
-  // All are written together, so that their free space is comparable.
+  // Write all of the broker's directories together, so that their free space is comparable.
   const values = new Map<string, LogDirReport | null>(Array.from(known.keys(), (path) => [path, null]))
   for (const report of reports) values.set(report.path, report)
   return Array.from(values, ([path, value]) => rowRecord('logDir', `${brokerId}:${path}`, value))
@@ -72,7 +75,10 @@ export function isCordoned(image: ClusterImage, brokerId: number): boolean {
   return online.every((id) => cordoned.some(({ directoryId }) => directoryId === id))
 }
 
-/** Why a broker cannot get this value of `cordoned.log.dirs`, or null. A path that is cordoned already may stay after its disk was removed. */
+/**
+ * Validates a broker's new `cordoned.log.dirs` value, and returns the problem or null. An already cordoned path is
+ * accepted even if its disk was removed.
+ */
 export function cordonProblem(image: Configs, broker: ConfigResource, value: string): string | null {
   const old = parseList(image.configs(broker).get(CORDONED_LOG_DIRS) ?? '')
   const added = parseList(value).filter((item) => !old.includes(item))

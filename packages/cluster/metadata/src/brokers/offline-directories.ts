@@ -2,8 +2,8 @@ import type { Uuid } from '@millrace/base'
 import { type BrokerImage, type OfflineDirectory, UNASSIGNED } from '../image/image.ts'
 
 /**
- * Whether a replica in `directory` must wait until its broker can use that directory again. Otherwise the directory is online, or it was
- * emptied or removed from log.dirs.
+ * Whether `directory` is offline, so that its replicas must wait for it. False if it is online, was emptied, or was
+ * removed from log.dirs.
  */
 export function isOffline(
   { directories, offlineDirectories }: Pick<BrokerImage, 'directories' | 'offlineDirectories'>,
@@ -19,7 +19,10 @@ interface OfflineReport {
   readonly offlinePaths?: readonly string[]
 }
 
-/** The offline directories after a broker's report. None of them comes back before the next registration. */
+/**
+ * Adds a broker's reported offline directories to the known ones. A directory stays offline until the next
+ * registration.
+ */
 export function withOffline(
   known: readonly OfflineDirectory[],
   { offlineDirectories = [], offlinePaths = [] }: OfflineReport,

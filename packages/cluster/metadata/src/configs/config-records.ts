@@ -16,8 +16,9 @@ export interface Altered {
 }
 
 /**
- * The records of changed settings, and of their effects on partitions. With a lower `min.insync.replicas` the high watermark may move past
- * the end of eligible leader replicas, so these leave the ELR first. Partitions without a leader get one after unclean elections are enabled.
+ * Builds the records for changed settings and their effects on partitions. Lowering `min.insync.replicas` can move the
+ * high watermark past the ELR members' logs, so they leave the ELR first. Enabling unclean elections elects leaders for
+ * leaderless partitions.
  */
 export function* configChangeRecords(context: MachineContext, altered: ReadonlyMap<string, Altered>): PartSteps {
   const { state, config, splitter } = context
@@ -42,7 +43,7 @@ export function* configChangeRecords(context: MachineContext, altered: ReadonlyM
   return yield* splitter.each(affectedPartitions(context, touched, 'leaderless'), elect, [...records, ...before])
 }
 
-/** The partitions of these resources that may be in this state. */
+/** Yields the partitions that these resources' settings apply to and that may be in the condition `kind`. */
 function* affectedPartitions(
   { state }: MachineContext,
   resources: readonly ConfigResource[],

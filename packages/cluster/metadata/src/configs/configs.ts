@@ -44,7 +44,7 @@ const BALANCER = 'auto.balance.'
  * The maximum value size in a record, as in Kafka. A replication throttle names every replica of a topic that is being reassigned, so values can be long.
  */
 const MAX_VALUE_BYTES = 0x7fff
-/** Strings up to this length fit, whatever characters they have. */
+/** Strings up to this length always fit into `MAX_VALUE_BYTES`, so their bytes need not be counted. */
 const SHORT_LENGTH = 8192
 /** The maximum length of a group id in the older versions of the protocol. */
 const MAX_GROUP_ID_LENGTH = 32767
@@ -69,7 +69,7 @@ export function topicSettings(
   return settings
 }
 
-/** Each resource is changed completely or not at all. The same decision has the effects on partitions. */
+/** Alters settings atomically per resource. The decision also includes the resulting partition changes. */
 export function incrementalAlterConfigs(
   context: MachineContext,
   { resources, validateOnly }: RequestOf<'incrementalAlterConfigs'>,
@@ -98,7 +98,7 @@ export function alterConfigs(
   })
 }
 
-/** A client that replaces all settings may not know these, and does not mean to remove them. */
+/** The settings that survive a request to replace all settings, because the client may simply not know them. */
 function keptSettings(resource: ConfigResource, stored: Properties): Iterable<string> {
   if (resource.kind !== 'topic') return isClusterWide(resource) ? [MIN_ISR, 'producer.id.first'] : []
   const areInherited = authorizingTopic(resource.name) !== resource.name
@@ -120,7 +120,7 @@ function* alterEach<T extends ConfigTarget & (HasOperations | HasConfigs)>(
       if (twice.has(keyOfTarget(target)))
         throw new Rejected(ErrorCode.INVALID_REQUEST, 'the request names this resource twice')
       const resource = toResource(context, target)
-      // A broker has several names, such as "1" and "01".
+      // Check for duplicates after normalizing, because "1" and "01" name the same broker.
       if (altered.has(`${resource.kind}/${resource.name}`))
         throw new Rejected(ErrorCode.INVALID_REQUEST, 'the request names this resource twice')
       checkNamedOnce(target)
@@ -142,7 +142,10 @@ function* alterEach<T extends ConfigTarget & (HasOperations | HasConfigs)>(
   return { records: validateOnly ? [] : yield* configChangeRecords(context, altered), response }
 }
 
-/** A mirror topic deletes what its source has deleted, and would do so to the records that clients have written at these offsets. */
+/**
+ * Rejects turning an existing topic into a mirror topic. It would follow its source's deletions, and so delete the
+ * local records at those offsets.
+ */
 function checkNotBecomingMirror(old: Properties, next: Properties): void {
   if (mirrorSource(old) === null && mirrorSource(next) !== null)
     throw new Rejected(
@@ -158,7 +161,7 @@ interface HasConfigs {
   readonly configs: readonly { readonly name: string }[]
 }
 
-/** Why the settings of Kafka's other resources cannot be changed, by the number of their type. */
+/** The error messages for Kafka resource types whose settings cannot be changed here, keyed by type number. */
 const UNCHANGEABLE: ReadonlyMap<number, string> = new Map([
   [8, 'log levels (broker-loggers) can only be changed with IncrementalAlterConfigs, on a broker newer than 0.1'],
   [16, 'brokers do not collect the metrics of clients (client-metrics), so there is nothing to set'],
@@ -225,7 +228,7 @@ function applyOperation(
   if (value === null) throw new Rejected(ErrorCode.INVALID_REQUEST, `${name}: ${operation} needs a value`)
   const next = operation === 'set' ? value : editList(context, resource, settings, { name, operation, value })
   checkValue(context, resource, name, next)
-  // An empty list would lift the cordons in the broker's file.
+  // Delete an emptied list instead of storing it, which would override the cordons in the broker's properties file.
   if (name === CORDONED_LOG_DIRS && operation === 'subtract' && next === '') settings.delete(name)
   else settings.set(name, storedValue(name, next))
 }
@@ -235,7 +238,7 @@ function storedValue(name: string, value: string): string {
   return name === 'cleanup.policy' || name === DEFAULT_POLICY ? parseList(value).join(',') : value
 }
 
-/** The list after values were added, each once, or removed. */
+/** Appends values to a list setting, without duplicates, or subtracts them. */
 function editList(
   context: MachineContext,
   resource: ConfigResource,
@@ -255,7 +258,7 @@ function editList(
 }
 
 function inheritedValue(context: MachineContext, resource: ConfigResource, key: ConfigKey): string {
-  // The paths in the controller's file are those of its own disks.
+  // Do not inherit cordons from the controller's properties file, whose paths refer to its own disks.
   if (key.name === CORDONED_LOG_DIRS) return ''
   const broker = brokerProperties(context)
   if (resource.kind !== 'broker') return topicConfigValue(key, new Map(), broker).value
@@ -313,7 +316,8 @@ function valueProblem(
     case 'group':
       return groupConfigProblem(name, value, brokerProperties(context))
     case 'broker':
-      // A plugin of Kafka can have settings of its own, but a misspelled setting of security or of the balancer must not seem to be set.
+      // Unknown keys are allowed for Kafka plugins, but a misspelled security or balancer setting must not appear to
+      // take effect.
       if ((isMeantForSecurity(name) || name.startsWith(BALANCER)) && !isBrokerKey(name)) return unknownBrokerKey(name)
       return brokerConfigProblem(name, value)
     default:

@@ -3,7 +3,10 @@ import type { ClusterImage, ConfigResource, ImageChanges, PartitionImage, TopicI
 import { partitionIdKey } from './image.ts'
 import type { TableName } from '../records/table-records.ts'
 
-/** Without its state: a thousand states would outlive the young generation, and make full garbage collections frequent. */
+/**
+ * Identifies a changed partition without its state. Holding thousands of states would move them out of V8's young
+ * generation and cause frequent full garbage collections.
+ */
 type Changed = Pick<PartitionImage, 'topicId' | 'partition'>
 
 /** Collects what one batch changes. The result is made from the state after the batch. */
@@ -20,13 +23,12 @@ export class ChangeCollector {
     this.created.add(id)
   }
 
-  /** The keys of its partitions are consecutive. */
+  /** Records a topic deletion. The topic's partitions have consecutive keys, starting at `firstKey`. */
   topicDeleted(topic: TopicImage, firstKey: number): void {
     for (let at = 0; at < topic.partitions.length; at++) this.changed.delete(firstKey + at)
     if (!this.created.delete(topic.id)) this.deleted.push(topic)
   }
 
-  /** `key` identifies the partition. */
   partition(key: number, { topicId, partition }: Changed): void {
     this.changed.set(key, { topicId, partition })
   }
@@ -77,10 +79,13 @@ export const EVERYTHING: ImageChanges = Object.freeze({
   configs: [],
 })
 
-/** Applying this many bytes of other records is about as much work as changing a partition. */
+/** For records that change no partition, this many bytes cost about as much to apply as one partition change. */
 const CHANGE_BYTES = 64
 
-/** The work of applying an entry, in changed partitions. Its size alone does not tell, because a short record may change thousands. */
+/**
+ * Estimates the cost of applying an entry, in partition changes. Size alone is misleading, because one short record can
+ * change thousands of partitions.
+ */
 export function applyCost(payload: Uint8Array, { partitions, deletedTopics }: ImageChanges): number {
   const changed = deletedTopics.reduce((sum, topic) => sum + topic.partitions.length, partitions.length)
   return Math.max(1, changed, Math.floor(payload.length / CHANGE_BYTES))

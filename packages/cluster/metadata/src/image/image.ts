@@ -16,8 +16,9 @@ export interface PartitionImage {
   readonly partition: number
   readonly replicas: readonly number[]
   /**
-   * The directory id of each replica, in the order of `replicas`. {@link UNASSIGNED} for a replica that never had records: its broker was
-   * away when the partition was created and still is, or the partition has no leader. It gets a directory later.
+   * The directory id of each replica, in the order of `replicas`. A replica that never had records can be
+   * {@link UNASSIGNED} for now, if its broker has been down since the partition was created or the partition has no
+   * leader.
    */
   readonly directories: readonly Uuid[]
   readonly isr: readonly number[]
@@ -25,28 +26,29 @@ export interface PartitionImage {
   readonly lastKnownElr: readonly number[]
   readonly addingReplicas: readonly number[]
   readonly removingReplicas: readonly number[]
-  /** -1: no leader. */
+  /** The leader's broker id, or -1 if there is no leader. */
   readonly leader: number
   readonly leaderEpoch: number
   readonly partitionEpoch: number
   /** `recovering`: the leader was elected uncleanly, and not all replicas are in sync with it yet. */
   readonly leaderRecovery: 'recovered' | 'recovering'
   /**
-   * The leader epoch of the last leader that was elected from outside the ISR. Every leader since then was in sync with the one before. So
-   * if that leader's copy was outdated, the current leader may lack records of earlier epochs as well.
+   * The epoch of the last leader that was elected from outside the ISR. All later leaders inherited its log, so if it
+   * lacked records of earlier epochs, the current leader may lack them too.
    */
   readonly lastNonIsrElectionEpoch: number
-  /** Records of the leader epochs [from, to) may be lost: an election accepted their loss. */
+  /** An election accepted the loss of records in the leader epochs [`lostFromEpoch`, `lostToEpoch`). */
   readonly lostFromEpoch: number
   readonly lostToEpoch: number
-  /** The exceptions: epochs between two such elections, which neither of them discarded. */
+  /** Exceptions to the lost epoch range: epochs between two lossy elections that neither election discarded. */
   readonly keptEpochs: readonly EpochRange[]
   /**
-   * From this leader epoch on the leaders descend from a stale copy, and other replicas may have more. 0 if they don't, and once all
-   * replicas are in sync. It is the next epoch while such a copy waits for its election.
+   * The leader epoch from which the leaders' logs derive from a stale copy, so that other replicas may have more
+   * records. It is the next epoch while such a copy awaits election, and 0 if there is none or all replicas are in sync
+   * again.
    */
   readonly staleLeaderEpoch: number
-  /** While the partition is suspect: the replicas that may have more records than the leader, because they have not been in sync with it yet. */
+  /** While the leader may be stale: the replicas that have not synced with it yet, and so may have more records. */
   readonly uncompared: readonly number[]
   /** The replicas that were restored from older copies or lost their directory, and have not been in sync since. */
   readonly rebuilding: readonly number[]
@@ -61,8 +63,8 @@ export function partitionIdKey({ topicId, partition }: Pick<PartitionImage, 'top
 export type PartitionCondition = 'leaderless' | 'displaced' | 'reassigning' | 'withElr'
 
 /**
- * Partitions from an index, in the order of their topics' creation and then by number. An iterator may be kept while entries are applied:
- * each step gives the next partition that is in the set then, in its current state.
+ * Partitions from an index, ordered by topic creation and then by partition number. Iterators stay valid while entries
+ * are applied: each step returns the next partition that is then in the set, in its current state.
  */
 export interface PartitionSet extends Iterable<PartitionImage> {
   readonly size: number
@@ -77,7 +79,7 @@ export interface EpochRange {
 export interface TopicImage {
   readonly id: Uuid
   readonly name: string
-  /** By partition number. */
+  /** The partitions, indexed by partition number. */
   readonly partitions: readonly PartitionImage[]
 }
 
@@ -90,7 +92,10 @@ export interface EndpointImage {
 
 /** A log directory that a broker cannot use, until it starts and finds the directory intact. */
 export interface OfflineDirectory {
-  /** {@link UNASSIGNED} if its id could not be read. Then it may be any directory that the broker is missing. */
+  /**
+   * The directory id, or {@link UNASSIGNED} if it was unreadable. In that case, this may be any of the broker's missing
+   * directories.
+   */
   readonly directoryId: Uuid
   /** The path in the broker's `log.dirs`; empty if an older broker did not send it. */
   readonly path: string
@@ -108,7 +113,8 @@ export interface BrokerImage {
   /** The online directories whose disk is full. Replicas there lead, or are in sync, only if no other replica can. */
   readonly fullDirectories: readonly Uuid[]
   /**
-   * The offline directories. Their replicas wait for them; a replica whose directory is neither online nor offline has lost its records.
+   * The offline directories, whose replicas wait for them to return. A replica whose directory is neither online nor
+   * offline has lost its records.
    */
   readonly offlineDirectories: readonly OfflineDirectory[]
   readonly flushMode: 'fsync' | 'pagecache'
@@ -135,7 +141,7 @@ export type ConfigResource = { readonly kind: 'topic' | 'broker' | 'group'; read
 
 /** The changes of one log entry, for users of the image. */
 export interface ImageChanges {
-  /** A snapshot was loaded, so everything may have changed. The lists are empty. */
+  /** True if a snapshot was loaded, in which case anything may have changed and the lists are empty. */
   readonly all: boolean
   /** The created and changed partitions. A new tier head counts as a change. */
   readonly partitions: readonly Pick<PartitionImage, 'topicId' | 'partition'>[]
@@ -152,11 +158,11 @@ export interface ImageChanges {
 export interface ClusterImage extends ScramCredentials {
   /** The index of the last applied entry; 0 for an empty image. */
   readonly index: number
-  /** Null until the cluster was created. */
+  /** The cluster id, or null until the cluster has been created. */
   readonly clusterId: Uuid | null
-  /** By id. The maps change with the image, but the objects in them are never modified. */
+  /** The brokers by id. The maps change with the image, but the objects in them are immutable. */
   readonly brokers: ReadonlyMap<number, BrokerImage>
-  /** By id, in the order of creation. Loading a snapshot replaces the map. */
+  /** The topics by id, in order of creation. Loading a snapshot replaces the map. */
   readonly topics: ReadonlyMap<Uuid, TopicImage>
   /** The metadata level to which the cluster was finalized, or null if it never was. */
   readonly finalizedLevel: number | null
@@ -172,17 +178,29 @@ export interface ClusterImage extends ScramCredentials {
   readonly quotas: ReadonlyMap<string, ClientQuota>
   /** A random token that marks the bucket as this cluster's. Null until all nodes support tiered storage and all brokers have the same location. */
   readonly tierOwner: Uuid | null
-  /** The ID of the one claim that counts. Equal locations may be different stores, and only the store with this claim is the cluster's. */
+  /**
+   * The ID of the accepted claim on the bucket. The same location may resolve to different stores, and only the store
+   * that holds this claim belongs to the cluster.
+   */
   readonly tierClaim: Uuid | null
   /** The bucket and prefix on which all brokers last agreed; null without a `tierOwner`. */
   readonly tierLocation: string | null
   /** The names of the deleted topics that may still have objects in remote storage, by id. Loading a snapshot replaces the map. */
   readonly deletedTieredTopics: ReadonlyMap<Uuid, string>
-  /** The last 1,000 deleted topics whose prefixes were found empty. A very late write can still add an object. */
+  /**
+   * The last 1,000 deleted topics whose bucket prefixes were found empty. They are remembered because a very late
+   * upload can still add an object.
+   */
   readonly purgedTieredTopics: ReadonlySet<Uuid>
-  /** Null until the first commit. A topic keeps its heads when tiered storage is disabled. Each change replaces the object. */
+  /**
+   * Returns the state of a partition's remote tier, or null before its first commit. It is kept when tiered storage is
+   * disabled. Each change replaces the object.
+   */
   tierHead(topicId: Uuid, partition: number): TierHead | null
-  /** No leader may serve or reuse the offsets below this one: DeleteRecords or the retention of the remote tier has deleted them. */
+  /**
+   * Returns the offset below which DeleteRecords or remote retention has deleted records. No leader may serve or reuse
+   * lower offsets.
+   */
   deletedEnd(topicId: Uuid, partition: number): number
   topicByName(name: string): TopicImage | null
   partition(topicId: Uuid, partition: number): PartitionImage | null
@@ -201,15 +219,15 @@ export interface ClusterImage extends ScramCredentials {
 export interface SnapshotLoader {
   /** Adds the next bytes, which may end anywhere and must not be modified afterwards. */
   push(bytes: Uint8Array): void
-  /** Loads a limited number of records. Returns false when it needs more bytes, or has loaded all records. */
+  /** Loads a limited number of records. Returns false if it needs more bytes or has loaded all records. */
   step(maxRecords?: number): boolean
-  /** Loads what is left, and replaces the state of the image by that of the entry `index`. */
+  /** Loads the remaining records, and replaces the image's state with the snapshot, as of the log entry `index`. */
   finish(index: number): ImageChanges
 }
 
 /** An image that follows the log. A broker has one; the active controller has two, one of them with records that are not committed yet. */
 export interface FollowedImage extends ClusterImage {
-  /** Of all topics. */
+  /** The total number of partitions in all topics. */
   readonly partitionCount: number
   /**
    * Applies the payload of one entry, a batch of metadata records. Throws `MetadataDecodeError` and changes nothing if the bytes are

@@ -1,15 +1,16 @@
-// A partition as one flat array, because an object with its lists needs several times the memory:
+// A partition is packed into one flat array, because an object with nested lists needs several times the memory. The
+// layout is: leader, leader epoch, partition epoch, replicas, directories, ISR, and then each optional field that is
+// set.
 //
-//   leader, leader epoch, partition epoch, replicas, directories, ISR, then each other field that is set.
-//
-// The first three lists begin with their length. The other fields begin with a tag: their index in `OPTIONAL`, and the length of a list.
+// The three lists are prefixed with their length. Each optional field is prefixed with a tag that holds its index in
+// `OPTIONAL` and, for a list, its length.
 import type { Uuid } from '@millrace/base'
 import type { PartitionImage } from './image.ts'
 
 /** The state of a partition without its topic and number. It is never modified, so images share it. */
 export type PackedPartition = readonly unknown[]
 
-/** More log directories than a cluster has at one time. */
+/** The limit on interned directory ids, which is more than any cluster has at one time. */
 const MAX_SHARED_IDS = 65_536
 const FIRST_LIST = 3
 const OPTIONAL = [
@@ -26,16 +27,19 @@ const OPTIONAL = [
   'lostToEpoch',
   'staleLeaderEpoch',
 ] as const
-/** Not frozen, because V8 inlines no array method at a call site that has seen a frozen array. */
+/**
+ * A shared empty array. It is not frozen, because V8 stops inlining array methods at call sites that have seen a frozen
+ * array.
+ */
 const NONE: readonly never[] = []
 
-/** Packs partitions, with one string for all uses of a directory id. */
+/** Packs partitions, and interns their directory ids. */
 export class PartitionPacker {
   private readonly ids = new Map<Uuid, Uuid>()
   private readonly buffer: unknown[] = []
   private length = 0
 
-  /** `old` is the unpacked state before, whose ids are shared already. */
+  /** Packs a partition. `old` is its previous state, whose directory ids are already interned. */
   pack(partition: PartitionImage, old: PartitionImage | null): PackedPartition {
     this.length = 0
     this.put(partition.leader)
@@ -88,7 +92,7 @@ export class PartitionPacker {
   private intern(id: Uuid): Uuid {
     const known = this.ids.get(id)
     if (known !== undefined) return known
-    // This forgets the directories that are gone. The others get one more string each.
+    // Clear the table to drop directories that no longer exist. That costs one duplicate string per live directory.
     if (this.ids.size >= MAX_SHARED_IDS) this.ids.clear()
     this.ids.set(id, id)
     return id
@@ -149,7 +153,10 @@ function listAt(packed: PackedPartition, at: number): readonly unknown[] {
   return packed.slice(at + 1, afterList(packed, at))
 }
 
-/** An array literal is several times faster than `slice`. V8 optimizes each literal for one type of item, hence two functions. */
+/**
+ * Unpacks a list of broker ids with array literals, which are several times faster than `slice`. Directories have a
+ * separate function, because V8 optimizes each literal for one element type.
+ */
 function brokersAt(packed: PackedPartition, at: number): readonly number[] {
   const items = packed as readonly number[]
   if (items[at] === 3) return [items[at + 1]!, items[at + 2]!, items[at + 3]!]

@@ -3,7 +3,10 @@ import { type PartitionCondition, type PartitionImage, UNASSIGNED } from './imag
 import { isReassigning } from '../placement/reassignment.ts'
 import { SortedKeys } from './sorted-keys.ts'
 
-/** A broker has a replica; it is the preferred leader; it is the preferred leader, but another broker leads. */
+/**
+ * A broker's role in a partition: `replica` hosts it, `preferred` is its preferred leader, and `displaced` is its
+ * preferred leader while another broker leads.
+ */
 export type BrokerRole = 'replica' | 'preferred' | 'displaced'
 
 const ROLES: readonly BrokerRole[] = ['replica', 'preferred', 'displaced']
@@ -68,7 +71,7 @@ export class ReplicaIndex {
     else this.directoryCounts.set(id, count)
   }
 
-  /** Deletes partitions whose keys are consecutive. Each set is changed once, however many they are. */
+  /** Deletes partitions with consecutive keys, updating each set only once. */
   deleteRange(from: number, partitions: readonly PartitionImage[]): void {
     const to = from + partitions.length
     for (const role of ROLES) this.byRole[role].deleteRange(from, to)
@@ -106,7 +109,7 @@ export class ReplicaIndex {
   }
 }
 
-/** Sets of keys by name, without empty ones. */
+/** Sets of partition keys by name. A set is removed when it becomes empty. */
 class KeySets<Name> extends Map<Name, SortedKeys> {
   move(key: number, from: Name | undefined, to: Name | undefined): void {
     if (from === to) return

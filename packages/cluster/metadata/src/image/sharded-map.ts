@@ -32,7 +32,9 @@ export class ShardedMap<Key, Value> {
     if (entries.size === 0) this.shards.delete(number)
   }
 
-  /** If the map changes meanwhile, each value is the current one, but new keys may be left out. */
+  /**
+   * Iterates over the values. If the map changes during iteration, each value is current, but new keys may be missed.
+   */
   *values(): MapIterator<Value> {
     for (const [number, shard] of this.shards)
       for (const [key, value] of shard.entries) {

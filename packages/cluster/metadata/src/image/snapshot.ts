@@ -7,23 +7,23 @@ import { metadataLevel } from '../records/levels.ts'
 import { recordAtLevel } from '../records/record-forms.ts'
 import { TABLE_NAMES } from '../records/table-records.ts'
 
-/** The kinds of resources with settings, with Kafka's numbers. */
+/** Kafka's numeric codes for the kinds of resources that have settings. */
 const KIND_NUMBERS = { topic: 2, broker: 4, group: 32 } as const
 /** The kinds of resources with settings. */
 export const CONFIG_KINDS = Object.keys(KIND_NUMBERS) as readonly ConfigResource['kind'][]
 
-/** A partition with three replicas takes a little less. */
+/** The estimated size of a snapshot record. A partition with three replicas takes slightly less. */
 const RECORD_BYTES = 128
 
-/** Records that are made on demand from a state that does not change. */
+/** A section of a snapshot, whose records are generated lazily from immutable state. */
 interface Section {
   readonly count: number
   readonly records: Iterable<MetadataRecord>
 }
 
 /**
- * The records that build this image from an empty one, as the parts of one batch. The call copies only references to topics, settings and
- * the like, which are never modified.
+ * Encodes the records that rebuild this image, as the parts of one batch. The call itself is cheap, because it only
+ * captures references to immutable topics, settings and so on.
  */
 export function snapshotParts(
   image: ClusterImage & { readonly partitionCount: number; readonly tiers: TierState; readonly logStarts: LogStarts },
@@ -83,7 +83,7 @@ function section<T>(items: Iterable<T>, recordOf: (item: T) => MetadataRecord): 
   return { count: copy.length, records: records() }
 }
 
-/** One record for each entry of the inner maps. */
+/** Creates a section with one record for each entry of the inner maps. */
 function nested<Owner, Key, Value>(
   maps: ReadonlyMap<Owner, ReadonlyMap<Key, Value>>,
   recordOf: (owner: Owner, key: Key, value: Value) => MetadataRecord,
@@ -127,7 +127,7 @@ function brokerRecord(broker: BrokerImage): MetadataRecord {
 
 /** The record with the whole state of a partition. */
 export function partitionRecord(partition: PartitionImage): MetadataRecord {
-  // Each field is named, because copying all but one of them is ten times slower.
+  // List the fields explicitly, because copying all but one field generically is ten times slower.
   const value = {
     topicId: partition.topicId,
     partition: partition.partition,

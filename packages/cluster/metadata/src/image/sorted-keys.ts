@@ -1,10 +1,10 @@
-/** A change moves or copies this many keys at most. */
+/** The maximum number of keys per chunk, which bounds what one change has to move or copy. */
 const CHUNK = 128
 
 interface Chunk {
   /** Only the set with this token may modify the keys. */
   readonly owner: symbol
-  /** In order, and never empty. */
+  /** The chunk's keys in ascending order. Never empty. */
   readonly keys: number[]
 }
 
@@ -64,7 +64,7 @@ export class SortedKeys {
     return true
   }
 
-  /** Otherwise deletions could leave a chunk for each key. */
+  /** Merges two small neighboring chunks, so that deletions cannot leave one chunk per key. */
   private mergeIfSmall(at: number): void {
     if (at < 0 || at + 1 >= this.chunks.length) return
     const { keys } = this.chunks[at] as Chunk

@@ -31,7 +31,7 @@ import { TierState } from '../tiering/tier-state.ts'
 import { type IndexedPartitions, type TopicRange, TopicTable } from './topic-table.ts'
 
 const NO_CONFIGS: ReadonlyMap<string, string> = new Map()
-/** A few milliseconds of work. */
+/** The number of snapshot records handled per step, which takes a few milliseconds. */
 const RECORDS_PER_STEP = 2000
 
 /**
@@ -150,7 +150,7 @@ export class ImageState implements FollowedImage {
     return this.topicTable.select((index) => index.ofCondition(condition))
   }
 
-  /** The partitions that prefer this broker as their leader, but have another one. */
+  /** The partitions that prefer this broker as their leader but are led by another broker. */
   displacedFrom(brokerId: number): IndexedPartitions {
     return this.topicTable.select((index) => index.ofBroker('displaced', brokerId))
   }
@@ -324,14 +324,15 @@ export class ImageState implements FollowedImage {
         (id) => value.generations === null || sameGeneration(id, value.generations, old.generations),
       ),
     })
-    // Only the controller uses generations. If nothing else changed, users of the image need not check the broker's partitions again.
+    // Do not report a change that only updates directory generations. Only the controller uses them, so other users of
+    // the image need not recheck the broker's partitions.
     const { generations, ...rest } = value
     if (generations === null || rest.fenced !== -1 || rest.shuttingDown !== -1 || rest.directories !== null)
       this.changes?.broker(brokerId)
   }
 
   private setLogStart(start: LogStart): void {
-    // The snapshots of older releases keep those of deleted topics.
+    // Snapshots of older releases still contain the log starts of deleted topics, so ignore those.
     if (!this.topics.has(start.topicId)) return
     this.logStarts.set(start)
     this.changes?.head(start.topicId, start.partition)

@@ -2,7 +2,7 @@ import type { Uuid } from '@millrace/base'
 import type { PartitionImage, TopicImage } from './image.ts'
 import { type PackedPartition, unpack } from './packed-partition.ts'
 
-/** A change copies this many references at most. */
+/** The number of partitions per chunk, which bounds the references that one change has to copy. */
 const CHUNK = 64
 
 type Chunks = PackedPartition[][]
@@ -15,7 +15,7 @@ export class StoredTopic implements TopicImage {
   readonly id: Uuid
   readonly name: string
   readonly partitions: readonly PartitionImage[]
-  // Hidden, so that JSON and comparisons see only what a TopicImage has.
+  // These fields are private, so that JSON and equality checks see only the fields of a TopicImage.
   readonly #serial: number
   #chunks: Chunks
   #size: number
@@ -34,7 +34,7 @@ export class StoredTopic implements TopicImage {
     this.partitions = new Proxy(NO_PARTITIONS, new PartitionsView(this))
   }
 
-  /** Topics that were created later have higher numbers. They differ between images, but their order does not. */
+  /** The topic's position in creation order. The numbers may differ between images, but their order does not. */
   get serial(): number {
     return this.#serial
   }
@@ -52,13 +52,13 @@ export class StoredTopic implements TopicImage {
     return this.#owner === owner
   }
 
-  /** From now on this version never changes. */
+  /** Makes this version immutable. */
   seal(): this {
     this.#owner = null
     return this
   }
 
-  /** Replaces or appends a partition. Only for the owner. */
+  /** Replaces or appends a partition. Only the owner of this version may call it. */
   put(number: number, packed: PackedPartition): void {
     const at = Math.floor(number / CHUNK)
     const chunk = this.#chunks[at]
@@ -72,7 +72,10 @@ export class StoredTopic implements TopicImage {
     if (number === this.#size) this.#size++
   }
 
-  /** Uses the memory of `other` for a partition that is equal in both. No reader can notice that, so any version allows it. */
+  /**
+   * Reuses `other`'s copy of a partition that is equal in both topics. Readers cannot notice this, so it is allowed on
+   * sealed versions too.
+   */
   share(number: number, other: StoredTopic): void {
     const own = this.#packed(number)
     const theirs = other.#packed(number)
@@ -98,7 +101,8 @@ class PartitionsView implements ProxyHandler<PartitionImage[]> {
   get(array: PartitionImage[], key: string | symbol): unknown {
     const { topic } = this
     if (key === 'length') return topic.size
-    // The methods of Array work too, but call `has` and `get` for each element. Metadata responses and scans use these two.
+    // Provide fast paths for iteration and `map`, which Metadata responses and scans use. Other array methods work too,
+    // but call `has` and `get` for each element.
     if (key === Symbol.iterator) return () => partitionsOf(topic)
     if (key === 'map') return (convert: Convert) => mapPartitions(topic, convert)
     const number = indexOf(key)
@@ -120,7 +124,7 @@ class PartitionsView implements ProxyHandler<PartitionImage[]> {
     return value === undefined ? undefined : { value, enumerable: true, configurable: true }
   }
 
-  // All views have the same empty target, so nothing may modify it. Assignments end here as well.
+  // Reject all writes, because every view shares one empty proxy target. Plain assignments also reach this trap.
   defineProperty(): boolean {
     return false
   }

@@ -5,7 +5,10 @@ const NO_ROWS: ReadonlyMap<string, unknown> = new Map()
 /** The rows of all tables. A map that was returned to a reader or shared with a clone is never modified. */
 export class TableState {
   private tables = new Map<TableName, Map<string, unknown>>()
-  /** The map that nobody has seen since it was copied. Consecutive changes, as in a snapshot, need no further copy. */
+  /**
+   * The latest copy of a table, if no reader has seen it yet. Consecutive changes, as in a snapshot, can modify it in
+   * place.
+   */
   private unshared: Map<string, unknown> | null = null
 
   rows<N extends TableName>(name: N): ReadonlyMap<string, TableRows[N]> {

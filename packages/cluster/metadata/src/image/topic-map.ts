@@ -6,16 +6,18 @@ const SHARDS = 256
 const SERIALS_PER_SHARD = 256
 
 /**
- * The topics by id, in the order of their creation; also by name and by serial number. Copying it does not visit them.
+ * The topics by id, in creation order, with indexes by name and serial number. Cloning the map does not visit the
+ * topics.
  *
- * A reader may keep a topic, so reading seals it, and the next change makes a new version. The `peek` methods do not, and their result must
- * not be kept. In a large cluster a broker has about one partition of a topic, so a version for each change would cost more than the change.
+ * Reading a topic seals it, because the reader may keep it, and the next change then creates a new version. The `peek`
+ * methods do not seal, so their result must not be kept. Unsealed topics are changed in place: in a large cluster most
+ * changes touch only one partition per topic, and a new version would cost more than the change itself.
  */
 export class TopicMap implements ReadonlyMap<Uuid, StoredTopic> {
   private readonly byId: ShardedMap<Uuid, StoredTopic>
   private readonly byName: ShardedMap<string, StoredTopic>
   private readonly bySerial: ShardedMap<number, StoredTopic>
-  /** A change usually follows a read of the same topic. */
+  /** Caches the last topic that was looked up, because a change usually follows a read of the same topic. */
   private last: StoredTopic | undefined
 
   constructor(from?: TopicMap) {
@@ -87,7 +89,7 @@ export class TopicMap implements ReadonlyMap<Uuid, StoredTopic> {
   }
 }
 
-/** Ids are random, so two characters are enough. */
+/** Picks the shard for a topic id. Ids are random, so hashing two characters is enough. */
 function shardOfId(id: Uuid): number {
   return (id.charCodeAt(1) * 31 + id.charCodeAt(2)) & (SHARDS - 1)
 }

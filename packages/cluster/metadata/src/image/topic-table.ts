@@ -9,20 +9,26 @@ import type { SortedKeys } from './sorted-keys.ts'
 import { StoredTopic } from './stored-topic.ts'
 import { shardOfName, TopicMap } from './topic-map.ts'
 
-/** The key of a partition is its topic's serial number times this, plus its own number. */
+/** A partition's key is `serial * KEYS_PER_TOPIC + partition`, where `serial` is its topic's serial number. */
 const KEYS_PER_TOPIC = 2 ** 22
-/** Up to this size, deleting a topic from the index partition by partition is cheaper than asking every broker's set. */
+/**
+ * Up to this many partitions, it is cheaper to remove a topic from the index partition by partition than to visit every
+ * broker's set.
+ */
 const SMALL_TOPIC = 100
 
-/** Consecutive topics, as keys of one table from `from` up to, but not including, `to`. */
+/** A range of consecutive topics, given as the partition keys [`from`, `to`) of one table. */
 export interface TopicRange {
   readonly from: number
   readonly to: number
 }
 
-/** Its order is the same on all nodes, also after a snapshot, and records rely on that. */
+/**
+ * A set of partitions whose order is the same on all nodes, even after loading a snapshot. Metadata records rely on
+ * that order.
+ */
 export interface IndexedPartitions extends PartitionSet {
-  /** The members from this partition on. The topic must exist. */
+  /** Iterates over the set, starting at this partition. The topic must exist. */
   from(topicId: Uuid, partition: number): Iterable<PartitionImage>
   within(range: TopicRange): Iterable<PartitionImage>
 }
@@ -32,13 +38,13 @@ export class TopicTable {
   readonly topics: TopicMap
   readonly index: ReplicaIndex
   partitionCount: number
-  /** Is notified of each change, if set. */
+  /** An optional collector that is notified of each change. */
   changes: ChangeCollector | null = null
   /** Topic names with "." or "_", by their collision key. */
   private readonly similar: ShardedMap<string, readonly string[]>
   private readonly packer: PartitionPacker
   private nextSerial: number
-  /** Marks the versions of topics that no clone has. */
+  /** Marks the topic versions that this table does not share with a clone, and so may modify in place. */
   private token = Symbol()
 
   /** Creates an empty table, or an independent one with the state of `from`. */
@@ -60,7 +66,10 @@ export class TopicTable {
     return this.similar.get(topicCollisionKey(name))?.find((other) => other !== name) ?? null
   }
 
-  /** The partitions in one set of the index. It is looked up at each step, because the table may change between them. */
+  /**
+   * Returns a live view of one set of the index. The set is looked up again at each iteration step, because the table
+   * may have changed.
+   */
   select(keysOf: (index: ReplicaIndex) => SortedKeys | undefined): IndexedPartitions {
     const keys = (): SortedKeys | undefined => keysOf(this.index)
     return {
@@ -97,7 +106,7 @@ export class TopicTable {
     this.changes?.topicCreated(topicId)
   }
 
-  /** Returns the name of the topic. */
+  /** Removes a topic and returns its name. */
   removeTopic(topicId: Uuid): string {
     const topic = this.requireTopic(topicId)
     const first = keyOf(topic, 0)
@@ -125,7 +134,7 @@ export class TopicTable {
   changePartition(value: RecordValue<'partitionChange'>, current?: PartitionImage): void {
     const topic = this.topics.peek(value.topicId)
     const old = current ?? topic?.partition(value.partition)
-    // The messages are built only if they are needed: they would cost as much as the change.
+    // Build the assertion messages only on failure, because formatting them costs as much as the change itself.
     if (topic === undefined || old === undefined)
       assert(false, `partition ${value.topicId}-${value.partition} does not exist`)
     if (value.partitionEpoch <= old.partitionEpoch)

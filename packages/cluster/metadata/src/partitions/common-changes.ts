@@ -4,7 +4,10 @@ import { type PartitionImage, UNASSIGNED } from '../image/image.ts'
 import { isReassigning } from '../placement/reassignment.ts'
 import type { ElectionContext, RequestedChange } from './requested-change.ts'
 
-/** Whether a partition waits for its ELR, and nothing has happened to its replicas. In a cold start, each registration finds that. */
+/**
+ * Whether a partition is still waiting for an ELR member, with no change to its replicas. This is the usual case for
+ * every registration during a cold start.
+ */
 export function keepsWaiting(partition: PartitionImage, requested: RequestedChange, context: ElectionContext): boolean {
   const { leader, elr, replicas, directories } = partition
   if (leader !== -1 || elr.length === 0 || !isOrdinary(partition) || Object.keys(requested).length > 0) return false
@@ -14,7 +17,9 @@ export function keepsWaiting(partition: PartitionImage, requested: RequestedChan
   })
 }
 
-/** No move, doubt or recovery is in progress. */
+/**
+ * Whether the partition has no reassignment or recovery in progress, and its leader is not suspected of being stale.
+ */
 function isOrdinary(partition: PartitionImage): boolean {
   return (
     partition.leaderRecovery === 'recovered' &&
@@ -25,8 +30,9 @@ function isOrdinary(partition: PartitionImage): boolean {
 }
 
 /**
- * The new ISR in the common case, else null: the partition has a leader before and after, and no move, doubt, lost directory or full disk
- * is involved. Then `buildFastPathChange` gives the result of `buildGeneralChange` for a fraction of the work.
+ * Returns the new ISR if the fast path applies, or else null. It applies if the partition has a leader before and
+ * after, and no reassignment, stale replica, lost directory or full disk is involved. `buildFastPathChange` then gives
+ * the same result as `buildGeneralChange` at a fraction of the cost.
  */
 export function fastPathIsr(
   partition: PartitionImage,

@@ -8,7 +8,10 @@ import type { MetadataRecord, RecordValue } from '../records/records.ts'
 import type { ResponseOf, RequestOf, ElectionResult, Outcome } from '../requests.ts'
 import { isActive, PartitionDecider } from './partition-decider.ts'
 
-/** Elections requested by an operator: of the preferred leaders, or (unclean) of any replica if no complete one is available. */
+/**
+ * Runs the elections that an operator requests. A preferred election picks the preferred leader. An unclean election
+ * picks any replica if no complete replica is available.
+ */
 export function* electLeaders(
   { state, config, splitter }: MachineContext,
   { election, partitions }: RequestOf<'electLeaders'>,
@@ -23,7 +26,8 @@ export function* electLeaders(
   const elect = (partition: PartitionImage): MetadataRecord | null =>
     answer(partition, electOne(decider, partition, election))
   if (partitions === null) {
-    // No election of a preferred leader leaves a partition without a leader, so none is in both sets.
+    // No partition is both leaderless and displaced, because a preferred election never leaves a partition without a
+    // leader.
     const open = yield* splitter.each(state.partitionsByCondition('leaderless'), elect)
     if (election === 'unclean') return { records: open, response }
     return { records: yield* splitter.each(state.partitionsByCondition('displaced'), elect, open), response }
@@ -67,7 +71,10 @@ function rejected(error: ErrorCode, message: string): Elected {
   return { outcome: { error, message }, record: null }
 }
 
-/** Moves leadership back to the preferred leaders. It visits only partitions that another replica leads instead of an active broker. */
+/**
+ * Moves leadership back to the preferred leaders. It visits only partitions whose preferred leader is active but not
+ * leading.
+ */
 export function* balanceLeaders(
   { state, config, splitter }: MachineContext,
   { brokers }: RequestOf<'balanceLeaders'>,
@@ -87,7 +94,10 @@ export function* balanceLeaders(
   return { records, response: moved }
 }
 
-/** Decides on the partitions that still wait for a broker although it is active, which a split decision can leave behind. */
+/**
+ * Updates partitions that still wait for a broker that is already active. An interrupted split decision can leave them
+ * in that state.
+ */
 export function* settlePartitions({
   state,
   config,

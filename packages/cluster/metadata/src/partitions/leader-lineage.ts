@@ -11,10 +11,13 @@ export interface LeaderChange {
   readonly leaderEpoch: number
   /** Where the leader comes from. `suspect`: it is the best replica known, and no records are discarded for it. */
   readonly source: 'isr' | 'elr' | 'suspect' | 'unclean'
-  /** The replica that leads if no complete one comes back is a stale copy. */
+  /** Whether the fallback leader, which leads if no complete replica returns, is a stale copy. */
   readonly hasOlderCopy: boolean
   readonly allInSync: boolean
-  /** An outdated leader is replaced: what it and its lineage of leaders wrote from this epoch on is discarded. */
+  /**
+   * Set when an outdated leader is replaced. Records that it and its predecessors wrote from this epoch on are
+   * discarded.
+   */
   readonly lostFromEpoch: number | null
 }
 
@@ -23,7 +26,10 @@ type Lineage = Pick<
   'lastNonIsrElectionEpoch' | 'lostFromEpoch' | 'lostToEpoch' | 'keptEpochs' | 'staleLeaderEpoch'
 >
 
-/** The epochs by which replicas determine whose records win when their logs diverge, as stored in a `partitionChange`. */
+/**
+ * Computes the epoch fields of a `partitionChange` that replicas use to decide whose records win when their logs
+ * diverge.
+ */
 export function nextLineage(partition: PartitionImage, leaderChange: LeaderChange): Lineage {
   const { leader, leaderEpoch, source } = leaderChange
   const { lostFromEpoch, lostToEpoch, keptEpochs } = nextLostEpochs(partition, leaderChange)

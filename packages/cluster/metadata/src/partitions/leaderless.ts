@@ -7,7 +7,10 @@ const ACCEPT_LOSS = 'to accept the loss of records run millrace topic elect TOPI
 
 /** The log message names this many partitions and counts the others. */
 const MAX_NAMES = 3
-/** In a large cluster, partitions can wait for thousands of different sets of brokers. Those beyond this many share one message. */
+/**
+ * The maximum number of causes that get their own log message. A large cluster can have thousands, so the rest share
+ * one message.
+ */
 const MAX_CAUSES = 50
 const OTHER_CAUSES = 'other nodes, log directories or an operator'
 
@@ -24,15 +27,16 @@ export function leaderlessPartitions(image: ClusterImage): readonly PartitionIma
 }
 
 /**
- * Builds the log messages about partitions without a leader: one for all partitions that wait for the same broker or directory, and one when
- * they no longer wait. Elections take a moment, so only partitions that had no leader at the last check either are reported.
+ * Builds log messages about leaderless partitions: one per broker or directory that they wait for, and another when the
+ * wait ends. A partition is reported only if it was also leaderless at the previous check, which filters out normal
+ * elections.
  */
 export class LeaderlessReport {
   private before = new Map<Uuid, Set<number>>()
-  /** The number of partitions in the last message, by what they wait for. */
+  /** The partition count last reported for each cause. */
   private reported = new Map<string, number>();
 
-  /** Pauses after each turn's share of the partitions. */
+  /** Returns the new log messages, yielding periodically so that it does not block the event loop. */
   *check(image: ClusterImage, leaderless: Iterable<PartitionImage>): Steps<readonly LeaderlessLine[]> {
     const groups = new Map<string, Waiting>()
     const now = new Map<Uuid, Set<number>>()
@@ -60,7 +64,7 @@ export class LeaderlessReport {
   }
 }
 
-/** The partitions that wait for the same thing, with the names of the first ones. */
+/** A set of partitions that wait for the same thing, with the first few names. */
 interface Waiting {
   count: number
   readonly names: string[]
@@ -92,7 +96,7 @@ function isOlderCopy({ staleLeaderEpoch, lastKnownElr, rebuilding }: PartitionIm
   return staleLeaderEpoch > 0 && lastKnownElr.some((id) => rebuilding.includes(id))
 }
 
-/** The replicas that may have records, and cannot serve. */
+/** Returns the replicas that may have records but are unavailable. */
 function absentReplicas({ replicas, directories }: PartitionImage, image: ClusterImage): readonly number[] {
   return replicas.filter((id, at) => {
     const broker = image.brokers.get(id)
@@ -102,7 +106,7 @@ function absentReplicas({ replicas, directories }: PartitionImage, image: Cluste
   })
 }
 
-/** If the broker is running, the partition is waiting for the directory of its replica. */
+/** Describes what a replica is waiting for: its broker, or its log directory if the broker is running. */
 function describeLocation({ replicas, directories }: PartitionImage, id: number, image: ClusterImage): string {
   const broker = image.brokers.get(id)
   const directory = directories[replicas.indexOf(id)]

@@ -1,15 +1,16 @@
 import type { PartitionImage } from '../image/image.ts'
 import type { RecordValue } from '../records/records.ts'
 
-/** What rule 1 reads besides the partition. It all comes from the record. */
+/** The inputs of rule 1 besides the partition, all taken from the `brokersLeave` record. */
 export type Leaving = Pick<RecordValue<'brokersLeave'>, 'brokers' | 'minIsr'>
 
 /**
- * Rule 1: what becomes of a partition when brokers leave; null if none of them is in its ISR. Every node computes this from a
- * `brokersLeave` record.
+ * Rule 1 computes a partition's new state when brokers leave, or null if none of them is in its ISR. Every node applies
+ * it when it replays a `brokersLeave` record.
  *
- * This function is part of the log format and must never change, which is why it calls no other. It need not be right for every partition:
- * the controller compares it with `changeOf` and writes the exceptions. A better rule needs a new version of the record.
+ * This function is part of the log format and must never change, so it calls no other function. It need not be right
+ * for every partition: the controller compares it with `buildPartitionChange` and writes the exceptions. A better rule
+ * needs a new version of the record.
  */
 export function leaveByRule1(
   partition: PartitionImage,
@@ -45,7 +46,10 @@ export function leaveByRule1(
   }
 }
 
-/** Makes the changes that a record stands for. `partitions` are those of its broker, from its first one on. */
+/**
+ * Applies a `brokersLeave` record. `partitions` are the broker's partitions, starting at the first that the record
+ * covers.
+ */
 export function applyLeave(
   record: RecordValue<'brokersLeave'>,
   partitions: Iterable<PartitionImage>,

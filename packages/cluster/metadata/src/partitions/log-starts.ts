@@ -13,9 +13,9 @@ export function logStartRecord(value: LogStart): MetadataRecord {
   return { name: 'logStart', value }
 }
 
-/** The offsets of DeleteRecords in topics without tiered storage. A topic without any takes no memory here. */
+/** The log start offsets set by DeleteRecords in topics without tiered storage. Other topics take no memory here. */
 export class LogStarts {
-  /** By topic id and partition number. */
+  /** The offsets, keyed by topic id and indexed by partition number. */
   private readonly offsets = new Map<Uuid, (number | undefined)[]>()
   private count = 0
 
@@ -46,7 +46,7 @@ export class LogStarts {
     return copy
   }
 
-  /** The records of a snapshot. */
+  /** Yields the records that represent this state in a snapshot. */
   *records(): Iterable<MetadataRecord> {
     for (const [topicId, offsets] of this.offsets)
       for (const [partition, offset] of offsets.entries())

@@ -11,13 +11,16 @@ export interface OutOfSyncChange {
   readonly directories: readonly Uuid[]
   /** The brokers whose replicas turn out to be stale copies. */
   readonly older: readonly number[]
-  /** The change elects a leader that may be a stale copy. */
+  /** Whether the change elects a leader that may be a stale copy. */
   readonly becomesSuspect: boolean
-  /** The partition is suspect after the change. */
+  /** Whether the partition's leader may be a stale copy after the change. */
   readonly isSuspect: boolean
 }
 
-/** `partition` has the replicas as they are after the change, and everything else as it was before. */
+/**
+ * Computes `uncompared` and `rebuilding` after a change. `partition` must have the new replica list and otherwise the
+ * old state.
+ */
 export function nextOutOfSync(partition: PartitionImage, change: OutOfSyncChange): OutOfSyncReplicas {
   const { isr, directories, older, becomesSuspect, isSuspect } = change
   const outside = partition.replicas.filter((broker) => !isr.includes(broker))

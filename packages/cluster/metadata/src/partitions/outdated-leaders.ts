@@ -28,9 +28,10 @@ export function* replaceLeaders(
     const key = partitionIdKey(report)
     if (partition === null || replaced.has(key) || !isOutdated(partition, report, brokerId)) return null
     if (contradicts(report, state.tierHead(report.topicId, report.partition))) return null
-    // A broker that cannot lead yet resends its report.
+    // Ignore the report if its sender cannot lead yet. It will send the report again.
     if (!decider.eligible(brokerId, partition.directories[partition.replicas.indexOf(brokerId)] as string)) return null
-    // The outdated copy may have led before its current lineage began, if its broker has restarted. An empty log does not show since when.
+    // If its broker has restarted, the outdated replica may also have led before the last non-ISR election. A reporter
+    // with an empty log cannot tell since when.
     const nextEpoch = report.writtenEpoch === -1 ? null : report.nextEpoch
     const firstEpoch = Math.min(partition.lastNonIsrElectionEpoch, nextEpoch ?? Infinity)
     const lostFromEpoch = Math.max(firstEpoch, report.writtenEpoch + 1)
@@ -61,7 +62,10 @@ function isOutdated(
   return writtenEpoch < lastNonIsrElectionEpoch || isr.includes(reporter) || elr.includes(reporter)
 }
 
-/** Uploaded records are final. A follower with others in their place would have to give up its log as a leader, too. */
+/**
+ * Whether the follower's records conflict with uploaded records. Uploads are final, so that follower would have to
+ * discard its log even as the leader.
+ */
 function contradicts({ from, writtenEpoch }: MissingRecords, head: TierHead | null): boolean {
   return head !== null && writtenEpoch >= 0 && (from < head.endOffset || writtenEpoch < head.lastEpoch)
 }

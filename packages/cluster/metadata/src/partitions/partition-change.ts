@@ -35,14 +35,14 @@ interface NextState {
   lastKnownElr: readonly number[]
   directories: readonly Uuid[]
   leader: number
-  /** How a leader was elected that is not known to be complete. */
+  /** How the leader was elected if it is not known to have all records, or else null. */
   fallback: 'suspect' | 'unclean' | null
 }
 
 const NONE: ReadonlySet<number> = new Set()
 const EMPTY: readonly number[] = []
 
-/** The record of the change; null if nothing changes. */
+/** Builds the record for a requested partition change, or returns null if nothing changes. */
 export function buildPartitionChange(
   partition: PartitionImage,
   requested: RequestedChange,
@@ -126,7 +126,7 @@ export function buildGeneralChange(
   const restored = outcome.lastKnownElr.filter((broker) => isRestored(next, broker, context))
   const { leader, source, lostFromEpoch } = toLeaderChange(partition, requested, outcome)
   const hasOlderCopy = requested.outdated !== undefined || restored.length > 0
-  // Each field is named here and below, because spreading objects takes longer than the decision.
+  // List the fields explicitly here and below, because object spreads would cost more than the decision itself.
   const line = nextLineage(partition, { leader, source, lostFromEpoch, hasOlderCopy, leaderEpoch, allInSync })
   const copies = nextOutOfSync(next, {
     isr: outcome.isr,
@@ -184,9 +184,9 @@ function toLeaderChange(
 }
 
 /**
- * Makes the requested change, and completes the reassignment if its whole target is in sync now. It does not complete with the election of a leader
- * that is not known to be complete, unless the replicas to remove are lost: they may have records that it lacks. Nor does it complete while
- * it would remove what may be the best copy.
+ * Applies the requested change, and completes a reassignment once its whole target is in sync. Completion is postponed
+ * if it would remove what may be the best copy. It is also postponed when a possibly incomplete leader is elected,
+ * because the outgoing replicas may have more records, unless those replicas are lost.
  */
 function applyChange(
   partition: PartitionImage,
@@ -210,7 +210,7 @@ function applyChange(
   return { next: moved, outcome: decide(moved, { ...requested, isr }, context) }
 }
 
-/** Whether this replica of a suspect partition may have acknowledged records that the leader lacks. */
+/** Whether this replica may have acknowledged records that a possibly stale leader lacks. */
 export function mayBeBestReplica(
   partition: PartitionImage,
   broker: number,
@@ -228,7 +228,8 @@ function decide(partition: PartitionImage, requested: RequestedChange, context: 
     const withFreeSpace = brokers.filter((broker) => context.hasSpace(broker, directoryOf(broker)))
     return withFreeSpace.length > 0 ? withFreeSpace : brokers
   }
-  // A replica on a full disk cannot append records, as leader or as follower. If it is the last one, clients can still read from it.
+  // Drop replicas on full disks from the ISR, because they cannot append. Keep them if no others remain, so that
+  // clients can still read.
   const isr = withSpace((requested.isr ?? partition.isr).filter(alive))
   const complete = completeReplicas(partition, requested)
   const ledBy = (leader: number, members: readonly number[]): NextState => {
@@ -246,7 +247,7 @@ function decide(partition: PartitionImage, requested: RequestedChange, context: 
   return withoutCleanLeader(partition, requested, context, { complete, alive, withSpace })
 }
 
-/** Every replica that was in the ISR or ELR until now has all acknowledged records. */
+/** Returns the replicas known to have all acknowledged records: the trusted members of the current ISR and ELR. */
 function completeReplicas(
   { replicas, isr, elr }: PartitionImage,
   { untrusted = NONE }: RequestedChange,
@@ -273,7 +274,7 @@ function computeElr(
 interface Candidates {
   readonly complete: readonly number[]
   alive(broker: number): boolean
-  /** Those of these brokers that have free space; all of them if none has. */
+  /** Returns the brokers that have free disk space, or all of them if none has. */
   withSpace(brokers: readonly number[]): readonly number[]
 }
 
@@ -301,11 +302,13 @@ function withoutCleanLeader(
   const mayLose = forced || context.uncleanElection
   const running = oldestFirst(partition).filter((one) => alive(one) && !untrusted.has(one))
   const any = mayLose ? withSpace(running)[0] : undefined
-  // The records that a stale copy lacks are not discarded as long as other replicas may have them, see `replaceLeaders`.
+  // Electing a stale copy does not discard the records that it lacks, as long as other replicas may have them. See
+  // `replaceLeaders`.
   const isBackup = last !== undefined && last !== successor && isRestored(partition, last, context)
   const isOlderCopy = last !== undefined && (last === successor || isBackup || partition.staleLeaderEpoch > 0)
   const holders = partition.replicas.filter((broker, at) => context.hasDirectory(broker, directories[at] as Uuid))
-  // What a leader accepts is lost if another replica turns out to have more. So all must be running, and one that was not restored is preferred.
+  // New writes are lost if another replica turns out to have more records than the leader. So after a restore, wait
+  // until all replicas are running, and prefer one that was not restored.
   const isWaiting = isBackup && !mayLose && !holders.every(alive)
   const intact = running.find((broker) => holders.includes(broker) && isIntact(partition, broker, context))
   const newLeader =
@@ -326,7 +329,10 @@ function withoutCleanLeader(
   }
 }
 
-/** Controllers of earlier releases record no doubt, only the outdated directory. */
+/**
+ * Whether a replica was restored from an older copy. Its directory is checked too, because earlier releases mark only
+ * the directory as outdated.
+ */
 function isRestored(partition: PartitionImage, broker: number, context: ElectionContext): boolean {
   const { staleLeaderEpoch, rebuilding, directories, replicas } = partition
   if (staleLeaderEpoch > 0 && rebuilding.includes(broker)) return true
@@ -345,7 +351,10 @@ export function triedUntil(partition: PartitionImage, broker: number): ReadonlyS
   return new Set(order.slice(0, order.indexOf(broker) + 1))
 }
 
-/** The replicas, those with the most records first: those that are being rebuilt come late, and those that are being added last. */
+/**
+ * Orders the replicas by how complete they probably are: established replicas, then rebuilding replicas, then replicas
+ * being added.
+ */
 function oldestFirst(partition: PartitionImage): readonly number[] {
   const origin = originalReplicas(partition)
   const isRebuilding = (broker: number): boolean => partition.rebuilding.includes(broker)
@@ -357,7 +366,8 @@ function oldestFirst(partition: PartitionImage): readonly number[] {
 }
 
 /**
- * A replica that lost its directory would lead with an empty log. If the partition was ever written to, only an operator may request this.
+ * Picks a replica that lost its directory to lead with an empty log. If the partition ever had records, only an
+ * operator may request this.
  */
 function emptyReplica(
   partition: PartitionImage,
@@ -373,8 +383,8 @@ function emptyReplica(
 }
 
 /**
- * If the partition has a leader, replicas in lost directories get another one. A replica in the ISR or ELR keeps its directory and waits
- * for it.
+ * Assigns new directories to replicas that lost theirs, if the partition has a leader. ISR and ELR members keep their
+ * directory and wait for it.
  */
 function currentDirectories(partition: PartitionImage, outcome: NextState, context: ElectionContext): readonly Uuid[] {
   return outcome.directories.map((directory, at) => {

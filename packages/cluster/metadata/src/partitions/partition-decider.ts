@@ -23,7 +23,7 @@ export class PartitionDecider {
   private readonly directories: DirectoryPlacement
   private readonly pending: PendingChange
   private readonly pendingBrokers: ReadonlyMap<number, BrokerImage>
-  /** Topics without settings of their own share one entry. */
+  /** The election contexts, keyed by topic settings. All topics without overrides share one entry. */
   private readonly bySettings = new Map<Properties, ElectionContext>()
 
   constructor(state: ImageState, properties: Properties, pending: PendingChange = {}) {

@@ -43,7 +43,10 @@ export function* alterPartitions(
   return { records, response }
 }
 
-/** Null if there is nothing to change. An offer to resign applies only to the state in which it was made. */
+/**
+ * Returns the change that a proposal asks for, or null if there is none. An offer to resign is valid only in the
+ * partition epoch in which it was made.
+ */
 function requestedBy(item: IsrProposal, partition: PartitionImage): RequestedChange | null {
   const { isr, resignsTo = [], partitionEpoch } = item
   if (!equals(partition, item)) return { isr: isr.map((member) => member.brokerId) }
@@ -95,7 +98,8 @@ function proposalProblem(
   if (item.partitionEpoch < partition.partitionEpoch) return ErrorCode.INVALID_UPDATE_VERSION
   const directoryOf = (broker: number): Uuid => partition.directories[partition.replicas.indexOf(broker)] as Uuid
   const hasSpace = (broker: number): boolean => decider.hasSpace(broker, directoryOf(broker))
-  // A replica on a full disk would leave the ISR again at once, unless all members are on full disks.
+  // Refuse to add a replica on a full disk, which would leave the ISR again at once, unless all members' disks are
+  // full.
   const someHaveSpace = [...members].some(hasSpace)
   const eligible = item.isr.every(({ brokerId, brokerEpoch }) => {
     if (someHaveSpace && !hasSpace(brokerId) && !partition.isr.includes(brokerId)) return false
@@ -105,11 +109,12 @@ function proposalProblem(
 }
 
 /**
- * Quarantined replicas leave the ISR and the ELR, even if they are the last members. They copy the records from a leader again, or wait for
- * a replica that has them. A report applies only if the partition epoch is still the same: an older one is about a log that may have been
- * replaced since.
+ * Removes quarantined replicas from the ISR and ELR, even if they are the last members. They then recopy the records
+ * from a leader, or wait for a replica that has them. A report with an old partition epoch is ignored, because the log
+ * may have been replaced since.
  *
- * If an unclean election chose such a replica, it continues with the next one: whoever requested it accepted the loss of records.
+ * If an unclean election chose a quarantined replica, the election moves on to the next replica, since its requester
+ * has already accepted data loss.
  */
 export function* quarantine(
   { state, config, splitter }: MachineContext,
@@ -125,7 +130,7 @@ export function* quarantine(
     const found = state.partition(report.topicId, report.partition)
     if (!found?.replicas.includes(brokerId) || found.partitionEpoch !== report.partitionEpoch) return null
     if (!isFirstMention(decided, found)) return null
-    // The content of a directory that is not online is unknown.
+    // Trust a blank report only if the directory is online, because its content is unknown otherwise.
     const isBlank = report.blank && online.includes(found.directories[found.replicas.indexOf(brokerId)] as string)
     const wasChosenUncleanly = report.hasNotLed && found.leader === brokerId && isElectedUncleanly(found)
     const untrusted = wasChosenUncleanly ? triedUntil(found, brokerId) : itself
@@ -142,8 +147,9 @@ export function* quarantine(
 }
 
 /**
- * Records the state of a broker's log directories, and commits its moves between them. Each valid assignment begins a leader epoch, also if its
- * directory is offline and therefore refused: the broker waits for that, and the request cannot apply a second time.
+ * Records the state of a broker's log directories, and commits replica moves between them. Every valid assignment
+ * starts a new leader epoch, even if it is refused because the directory is offline. The broker waits for that epoch,
+ * which also keeps the request from applying twice.
  */
 export function* reportDisks(
   { state, config, splitter }: MachineContext,
@@ -157,7 +163,7 @@ export function* reportDisks(
   const changes = yield* splitter.each(assignments, ({ topicId, partition, leaderEpoch, directoryId }) => {
     const found = state.partition(topicId, partition)
     if (!found?.replicas.includes(brokerId) || found.leaderEpoch !== leaderEpoch) return null
-    // Without a leader the next election begins the epoch.
+    // Skip a leaderless partition, because its next election starts a new leader epoch anyway.
     if (found.leader === -1 || !isFirstMention(decided, found)) return null
     const directories = online.includes(directoryId)
       ? found.directories.with(found.replicas.indexOf(brokerId), directoryId)

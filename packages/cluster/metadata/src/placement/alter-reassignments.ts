@@ -78,7 +78,10 @@ function assignmentFor(
   return beginReassignment(partition, replicas)
 }
 
-/** As in Kafka a broker of the target may be fenced. The reassignment then waits until it is back, or until it is cancelled. */
+/**
+ * Validates the target replicas. As in Kafka, a target broker may be fenced. The reassignment then waits until the
+ * broker returns or the reassignment is cancelled.
+ */
 function checkTarget(state: ImageState, { replicas }: PartitionImage, target: readonly number[]): void {
   const reject = (message: string): never => {
     throw new Rejected(ErrorCode.INVALID_REPLICA_ASSIGNMENT, message)

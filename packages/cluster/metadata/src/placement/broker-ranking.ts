@@ -4,14 +4,14 @@ import { getOrInsert, Heap, type Random } from '@millrace/base'
 export interface RankedBroker {
   readonly id: number
   readonly rack: string | null
-  /** 2: active, with space for new replicas. 1: active. 0: neither. */
+  /** 2 if the broker is active and has disk space, 1 if it is active but full, and 0 if it is inactive. */
   readonly fitness: number
-  /** The partitions of the whole cluster whose first replica it has. */
+  /** The number of partitions in the cluster that have this broker as their preferred leader. */
   readonly leaders: number
   readonly replicas: number
 }
 
-/** Few enough to be small integers for the engine. */
+/** Keeps tie breakers within V8's small integer range. */
 const TIE_BREAKER_RANGE = 2 ** 30
 
 /**
@@ -25,7 +25,7 @@ const TIE_BREAKER_RANGE = 2 ** 30
  * The brokers are kept in heaps, so a replica costs the logarithm of their number.
  */
 export class BrokerRanking {
-  /** How often two brokers were compared. */
+  /** The number of broker comparisons made so far. */
   comparisons = 0
   private readonly random: Random
   private readonly byId = new Map<number, Candidate>()
@@ -53,7 +53,7 @@ export class BrokerRanking {
     }
   }
 
-  /** Turns to another topic, whose existing partitions have these replicas. */
+  /** Starts placing the next topic. `existing` lists the replicas of its existing partitions. */
   startTopic(existing: Iterable<readonly number[]>): void {
     for (const one of this.used) this.setShare(one, { leaders: 0, replicas: 0 })
     const shares = new Map<Candidate, Share>()
@@ -162,7 +162,7 @@ function byReplicas(a: Candidate, b: Candidate): number {
   return a.replicas - b.replicas || a.clusterReplicas - b.clusterReplicas
 }
 
-/** What a broker has of the current topic. */
+/** A broker's leader and replica counts in the current topic. */
 interface Share {
   leaders: number
   replicas: number
@@ -174,17 +174,19 @@ interface Candidate extends Share {
   readonly fitness: number
   clusterLeaders: number
   clusterReplicas: number
-  /** Decides between equals. It is drawn again with each replica, so that the same brokers do not always share partitions. */
+  /**
+   * A random tie breaker. It is redrawn after each replica, so that the same brokers do not always share partitions.
+   */
   tieBreaker: number
-  /** It has a replica of the current partition. */
+  /** Whether the broker already has a replica of the current partition. */
   isChosen: boolean
-  /** Its indexes in the heap of leaders and in that of its rack. */
+  /** The broker's positions in the leader heap and in its rack's follower heap. */
   leaderIndex: number
   followerIndex: number
 }
 
 interface Rack {
-  /** Its replicas of the current partition. */
+  /** The number of the current partition's replicas in this rack. */
   chosen: number
   readonly brokers: Heap<Candidate>
   index: number

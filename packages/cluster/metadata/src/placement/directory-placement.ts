@@ -5,14 +5,15 @@ import type { ImageState } from '../image/state.ts'
 
 interface Candidate {
   readonly id: Uuid
-  /** Its free space, relative to that of the broker's emptiest disk. */
+  /** The directory's free space, relative to the broker's emptiest disk. */
   readonly weight: number
   replicas: number
 }
 
 /**
- * Chooses log directories for the new replicas of one decision: that with the fewest replicas in proportion to its free space. A cordoned
- * directory is used only if all are cordoned, and a full one only if all the rest are full.
+ * Chooses log directories for the new replicas of one decision, preferring the directory with the fewest replicas
+ * relative to its free space. A full directory is used only if all uncordoned directories are full, and a cordoned
+ * directory only if all are cordoned.
  */
 export class DirectoryPlacement {
   private readonly state: ImageState
@@ -55,7 +56,7 @@ export class DirectoryPlacement {
     const isMeasured = usable.every((id) => freeBytes(id) > 0)
     return usable.map((id) => ({
       id,
-      // One digit, so that similar disks take turns.
+      // Round to one significant digit, so that disks with similar free space take turns.
       weight: isMeasured ? Number((freeBytes(id) / maxBytes).toPrecision(1)) : 1,
       replicas: state.replicas.replicasIn(id),
     }))

@@ -15,15 +15,15 @@ interface PlacementRequest {
 }
 
 /**
- * Chooses the replicas of new partitions. As in Kafka all registered brokers are candidates, so that topics can be created while a broker
- * is stopped. Active brokers lead; a fenced one, or one that shuts down, gets a replica only if there are too few others, and copies the
- * records when it is back. A cordoned broker gets none.
+ * Chooses the replicas of new partitions. As in Kafka, all registered brokers are candidates, so that topics can be
+ * created while a broker is stopped. Only active brokers lead. A fenced or stopping broker is used only if there are
+ * too few active brokers, and catches up when it returns. Cordoned brokers are never used.
  */
 export class Placement {
   private readonly context: MachineContext
   private candidates: Candidates | null = null
 
-  /** For one request, whose later topics take the replicas of its earlier ones into account. */
+  /** Use one instance per request, so that each topic's placement accounts for the request's earlier topics. */
   constructor(context: MachineContext) {
     this.context = context
   }

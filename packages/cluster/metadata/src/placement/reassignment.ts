@@ -1,8 +1,9 @@
 import { type PartitionImage, UNASSIGNED } from '../image/image.ts'
 
 /**
- * The replicas of a partition, also during a reassignment (KIP-455). Then `replicas` has the target in its order, followed by the replicas
- * to remove, so the first one is the future preferred leader. The reassignment completes when the whole target is in sync.
+ * A partition's replica assignment. During a reassignment (KIP-455), `replicas` lists the target replicas followed by
+ * the replicas to remove, so the first is the future preferred leader. The reassignment completes when the whole target
+ * is in sync.
  */
 export interface Assignment {
   readonly replicas: readonly number[]

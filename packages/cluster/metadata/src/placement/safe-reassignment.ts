@@ -36,7 +36,10 @@ export function reassign(
   return record
 }
 
-/** A leader is replaced only by a replica with all acknowledged records, even if the topic allows unclean elections. */
+/**
+ * Checks that the new leader has all acknowledged records. A reassignment requires this even if the topic allows
+ * unclean elections.
+ */
 function checkSuccessor({ leader, isr, elr }: PartitionImage, successor: number): void {
   if (leader === -1 || isr.includes(successor) || elr.includes(successor)) return
   throw new Rejected(
@@ -59,7 +62,10 @@ function checkDropped(partition: PartitionImage, assignment: Assignment): void {
   )
 }
 
-/** Replicas that an earlier reassignment has added are removed at once, so the request cannot wait for them. */
+/**
+ * Rejects an assignment that drops a replica which may have records that a restored leader lacks. Replicas added by an
+ * earlier reassignment are dropped at once, so waiting for them is not an option.
+ */
 function checkCompared(decider: PartitionDecider, partition: PartitionImage, { replicas }: Assignment): void {
   const best = partition.replicas.find(
     (broker) => !replicas.includes(broker) && mayBeBestReplica(partition, broker, decider),

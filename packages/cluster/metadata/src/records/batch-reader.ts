@@ -15,7 +15,7 @@ export class BatchReader {
     this.queuedBytes += bytes.length
   }
 
-  /** No more bytes will come, so from now on a record that is cut off is an error. */
+  /** Signals the end of the input. From then on, a truncated record is an error. */
   end(): void {
     this.isComplete = true
   }
@@ -42,7 +42,10 @@ export class BatchReader {
     return null
   }
 
-  /** Continues with `rest` and at least as many new bytes. By doubling, an invalid record is retried only a few times. */
+  /**
+   * Refills the reader with `rest` plus at least as many new bytes. Doubling the size limits how often an invalid
+   * record is parsed again.
+   */
   private refill(rest: Uint8Array): boolean {
     const wanted = Math.max(1, rest.length)
     const canContinue = this.isComplete || this.queuedBytes >= wanted

@@ -32,7 +32,7 @@ export const FEATURES: readonly SupportedFeature[] = [
   { name: 'transaction.version', min: 2, max: 2 },
 ]
 
-/** The record that finalizes a cluster. */
+/** The record that finalizes an upgrade by raising the cluster to the newest metadata level. */
 export const FINALIZATION: MetadataRecord = { name: 'finalizedLevel', value: { level: NEWEST_LEVEL } }
 
 type ControllerLevels = RequestOf<'updateFeatures'>['controllerLevels']
@@ -98,7 +98,10 @@ function changeProblem(image: ClusterImage, update: FeatureUpdate, controllers: 
   return name === SHARE_FEATURE && upgradeType === UpgradeType.SAFE_DOWNGRADE ? lostDeadLetters(image) : null
 }
 
-/** A node that is down may be in the middle of a rollback, so the level of its last registration proves nothing. */
+/**
+ * Returns why the cluster cannot be finalized at `level`, or null. A node that is down may be in the middle of a
+ * rollback, so the level that it last registered is not trusted.
+ */
 function finalizationProblem(image: ClusterImage, level: number, controllers: ControllerLevels): string | null {
   const current = metadataLevel(image)
   if (level < current) return `the metadata level is ${current}, and cannot be lowered`

@@ -1,6 +1,6 @@
-// A level is a set of features and metadata records. Each node announces the newest level that it supports as its
-// version of the protocol between nodes. The level of a cluster is the lowest one that can read its metadata, and it
-// never falls. A new record, or a new format in a file or bucket, needs a new row in the table.
+// A metadata level is a set of features and record types. Each node announces the newest level that it supports as its
+// inter-node protocol version. A cluster's level is the lowest level that can read its metadata, and never decreases.
+// Any new record type, file format or bucket format needs a new row in the table.
 import type { ClusterImage } from '../image/image.ts'
 import type { MetadataRecord, RecordName } from './records.ts'
 import { TABLE_NAMES } from './table-records.ts'
@@ -9,13 +9,13 @@ interface Level {
   readonly level: number
   /** The first version of Millrace that supports the level. */
   readonly version: string
-  /** The features that wait until the nodes support the level, with their names in messages. */
+  /** The features that require this level, mapped to their names in error messages. */
   readonly features: Readonly<Record<string, string>>
   /** The records that nodes of a lower level cannot read. */
   readonly records?: readonly RecordName[]
   /**
-   * Whether the cluster has begun to write these records without a finalization. Only the levels of 0.1 have this,
-   * because 0.1 raises the level when a feature is first used, and scripts rely on that.
+   * Whether the cluster uses this level without having been finalized. Only the levels of Millrace 0.1 have this check,
+   * because 0.1 raises the level on a feature's first use, and scripts rely on that.
    */
   readonly isInUse?: (image: ClusterImage) => boolean
 }
@@ -108,7 +108,8 @@ export function describeOutdatedNodes(feature: LevelFeature, nodes: readonly num
   return `${BY_FEATURE.get(feature)?.features[feature]} require that all nodes run a release that supports them: upgrade ${nodes.join(', ')}, or unregister brokers that are gone`
 }
 
-// Millrace 0.1 marks the formats in use with a feature record that has numbers of its own. Clients do not see it.
+// Millrace 0.1 marks the formats in use with a feature record, which is numbered separately from the metadata levels
+// and hidden from clients.
 type Mark = Extract<MetadataRecord, { readonly name: 'featureLevel' }>
 const mark = (level: number): Mark => ({ name: 'featureLevel', value: { name: 'metadata.version', level } })
 
@@ -116,7 +117,7 @@ const mark = (level: number): Mark => ({ name: 'featureLevel', value: { name: 'm
 export const FIRST_MARK = mark(1)
 /** The mark that precedes the first ACL, credential or quota. */
 export const SECURITY_RECORDS = mark(2)
-/** The mark after which the controller splits its decisions. Small clusters do not need that, at any level. */
+/** The mark after which the controller splits large decisions into parts. Small clusters never need it. */
 export const SPLIT_DECISIONS = mark(3)
 
 /** Whether the log has this mark or a later one. */

@@ -1,6 +1,6 @@
-// Millrace 0.1 has no records for tables and log starts. It stores them as the settings of brokers that do not exist,
-// which no client can name, and so does a cluster until it is finalized. Only this file knows that form. An image reads
-// both forms into the same state, so the single record of a finalization converts everything at once.
+// Millrace 0.1 has no record types for tables and log starts. It stores them as settings of pseudo-brokers that no
+// client can name, and an upgraded cluster keeps doing so until it is finalized. Only this file knows that encoding. An
+// image reads both encodings into the same state, so one finalization record converts everything at once.
 import type { ClusterImage } from '../image/image.ts'
 import { hasMark, levelOfFeature, levelOfRecord, metadataLevel, SECURITY_RECORDS, supports } from './levels.ts'
 import { type MetadataRecord, rowRecord } from './records.ts'
@@ -11,7 +11,7 @@ const LOG_START = 'log start '
 
 /** How a row is stored as a setting. */
 interface SettingForm<Row> {
-  /** This prefix followed by the key of the row is `RESOURCE:SETTING`. */
+  /** Appending a row's key to this prefix gives the setting's `RESOURCE:SETTING` name. */
   readonly prefix: string
   format(row: Row): string
   parse(text: string): Row
@@ -25,7 +25,7 @@ function field<K extends string, V>(prefix: string, name: K, parse: (text: strin
   return { prefix, format: (row) => String(row[name]), parse: (text) => ({ [name]: parse(text) }) as Record<K, V> }
 }
 
-/** The tables that 0.1 has. The others get rows only in a finalized cluster. */
+/** The tables that exist in Millrace 0.1. Newer tables get rows only in a finalized cluster. */
 type OldTable = Exclude<TableName, 'topicDeletion' | 'undeletedTopic'>
 
 const FORMS: { readonly [N in OldTable]: SettingForm<TableRows[N]> } = {
@@ -52,7 +52,9 @@ const FORMS: { readonly [N in OldTable]: SettingForm<TableRows[N]> } = {
 
 export const OLD_TABLES = Object.keys(FORMS) as readonly OldTable[]
 
-/** The records of a decision as this cluster writes them to its log. Every decision passes through here. */
+/**
+ * Converts a decision's records to the encoding of the cluster's metadata level. Every decision passes through here.
+ */
 export function recordsToWrite(image: ClusterImage, records: readonly MetadataRecord[]): readonly MetadataRecord[] {
   const [first] = records
   if (first === undefined) return records
@@ -68,7 +70,10 @@ export function recordAtLevel(record: MetadataRecord, level: number): MetadataRe
   return supports(level, 'stateRecords') ? typedForm(record) : settingForm(record)
 }
 
-/** The record for which a setting stands. A real setting, and any other record, is returned as it is. */
+/**
+ * Converts a pseudo-setting to the typed record that it encodes. Real settings and other records are returned
+ * unchanged.
+ */
 export function typedForm(record: MetadataRecord): MetadataRecord {
   if (record.name !== 'config' || record.value.resourceKind !== BROKER_RESOURCE) return record
   const { resourceName, name, value } = record.value

@@ -25,7 +25,7 @@ export const TopicRecord = record({
 
 const epochRange = struct({ from: int32, to: int32 })
 
-/** The whole state of a partition: of a new one, or in a snapshot. */
+/** The full state of a partition, written when it is created and in snapshots. */
 export const PartitionRecord = record({
   type: 3,
   name: 'partition',
@@ -79,7 +79,10 @@ export const PartitionChangeRecord = record({
     lastNonIsrElectionEpoch: tagged(7, 0, int32, -1),
     lostFromEpoch: tagged(8, 0, int32, -1),
     lostToEpoch: tagged(9, 0, int32, -1),
-    /** Every change repeats these four, so a controller of an earlier release, which cannot maintain them, clears them. */
+    /**
+     * Every change record repeats these four fields. A controller of an earlier release, which cannot maintain them,
+     * therefore clears them by omission.
+     */
     keptEpochs: tagged(10, 0, array(epochRange), []),
     staleLeaderEpoch: tagged(11, 0, int32, 0),
     uncompared: tagged(12, 0, array(int32), []),
@@ -99,7 +102,10 @@ export const RemoveTopicRecord = record({
 const offlineDirectories = array(struct({ directoryId: uuid, path: string }))
 const directoryGeneration = struct({ directoryId: uuid, generation: int64 })
 
-/** A new incarnation of a broker. Its broker epoch is the index of the entry; only in a snapshot the record contains the epoch. */
+/**
+ * A new incarnation of a broker. Its broker epoch is the index of the log entry, so only snapshots store the epoch in
+ * the record.
+ */
 export const RegisterBrokerRecord = record({
   type: 6,
   name: 'registerBroker',
@@ -171,7 +177,7 @@ export const FeatureLevelRecord = record({
   fields: { name: string, level: int16 },
 })
 
-/** All producer ids below `nextProducerId` are allocated, the last block to this broker. */
+/** Allocates a block of producer ids to a broker. All ids below `nextProducerId` are then taken. */
 export const ProducerIdsRecord = record({
   type: 11,
   name: 'producerIds',
@@ -183,7 +189,7 @@ export const ProducerIdsRecord = record({
 /** Changes nothing; it shows that entries are still committed. */
 export const NoOpRecord = record({ type: 12, name: 'noOp', versions: [0, 0], flexible: 0, fields: {} })
 
-/** An ACL, with Kafka's numbers. */
+/** An ACL, using Kafka's numeric codes. */
 export const AclRecord = record({
   type: 13,
   name: 'acl',
@@ -236,8 +242,8 @@ export const ClientQuotaRecord = record({
 })
 
 /**
- * Brokers leave the ISRs of `count` consecutive partitions of `brokerId`, in the order of `partitionsOf`. Every node computes the changes.
- * Version 0 of this record means rule 1 (`leave-rule.ts`). Only in a log with split decisions.
+ * Removes brokers from the ISRs of `count` consecutive partitions of `brokerId`, in `partitionsOf` order. Every node
+ * computes the changes itself, using rule 1 (`leave-rule.ts`) for version 0. Written only in logs with split decisions.
  */
 export const BrokersLeaveRecord = record({
   type: 16,
@@ -249,11 +255,11 @@ export const BrokersLeaveRecord = record({
     /** The `min.insync.replicas` that the rule assumes. */
     minIsr: int32,
     brokerId: int32,
-    /** The first of the partitions. */
+    /** The first partition that the record covers. */
     topicId: uuid,
     partition: int32,
     count: int32,
-    /** The positions among these partitions to which the rule does not apply. */
+    /** The indexes, within the covered partitions, of those to which the rule does not apply. */
     except: array(int32),
   },
 })
@@ -373,7 +379,7 @@ function readBatch(bytes: Uint8Array): readonly MetadataRecord[] {
   return records
 }
 
-/** Returns the number of records. */
+/** Reads the batch header and returns the number of records. */
 export function readBatchHeader(reader: Reader): number {
   const format = reader.uint8()
   if (format !== BATCH_FORMAT) throw new MetadataDecodeError(`this release cannot read batch format ${format}`)

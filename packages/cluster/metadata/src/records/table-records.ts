@@ -1,5 +1,5 @@
-// The small tables in which the cluster keeps its own state. Each has a record type, which sets the row of a key or
-// removes it. A table whose comment names no key has a single row, with the empty key.
+// The small tables in which the cluster keeps its own state. Each table has a record type that sets or removes one row.
+// Unless its comment names a key, a table has a single row with an empty key.
 import { array, bool, float64, int32, int64, nullableString, nullableStruct, record } from '@millrace/codec'
 import { type FieldMap, type RecordSchema, string, struct, type StructOf, type TypeOf, uuid } from '@millrace/codec'
 

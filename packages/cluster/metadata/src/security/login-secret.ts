@@ -5,8 +5,8 @@ import { type MetadataRecord, rowRecord } from '../records/records.ts'
 import { ONLY_ROW } from '../records/table-records.ts'
 
 /**
- * A secret that only nodes know, the same on all of them. From it they derive the salts of SCRAM users who do not exist, so that a client cannot distinguish these
- * from real ones. Null in a cluster that has had no controller of this release yet.
+ * Returns the secret from which all nodes derive salts for nonexistent SCRAM users, so that clients cannot tell them
+ * from real users. Null until a controller of this release has been active.
  */
 export function loginSecret(image: Pick<ClusterImage, 'table'>): string | null {
   return image.table('loginSecret').get(ONLY_ROW)?.secret ?? null
@@ -14,6 +14,6 @@ export function loginSecret(image: Pick<ClusterImage, 'table'>): string | null {
 
 /** The record of a new random secret. */
 export function newLoginSecret(random: Random): MetadataRecord {
-  // A fork, so that the placement of replicas does not depend on it.
+  // Fork the generator, so that drawing the secret does not affect replica placement.
   return rowRecord('loginSecret', ONLY_ROW, { secret: randomUuid(random.fork('login secret')) })
 }

@@ -71,7 +71,10 @@ function storedAddresses({ quotas }: ImageState): ReadonlyMap<string, QuotaEntit
   return known
 }
 
-/** The entity as it is stored: a quota that an address already has keeps its notation of the address, and a new quota gets that of `canonicalAddress`. */
+/**
+ * Returns the entity in its stored form. An existing quota keeps its spelling of the IP address, and a new quota uses
+ * `canonicalAddress`.
+ */
 function storedEntity(
   entity: QuotaEntity,
   { quotas }: ImageState,

@@ -2,18 +2,21 @@ import type { Properties } from '@millrace/settings'
 import type { ClusterImage } from '../image/image.ts'
 import { type MetadataRecord, rowRecord } from '../records/records.ts'
 
-/** Applications may create and remove users all day, so only the most recent ones are tracked, besides the super users. */
+/**
+ * The number of recently removed users that are tracked, not counting super users. It is limited because applications
+ * may create and remove users constantly.
+ */
 const MAX_OTHERS = 1000
 
 /**
- * Whether the user had a password in the cluster and was removed. The password in the properties files of the nodes, which that one replaced, must not become valid
- * again.
+ * Whether the user's stored credentials were removed. If so, the bootstrap password in the nodes' properties files must
+ * not become valid again.
  */
 export function wasRemoved(image: Pick<ClusterImage, 'table'>, user: string): boolean {
   return image.table('removedUser').has(user)
 }
 
-/** The records that track users who are being removed. Users who are already tracked become the most recent ones again. */
+/** Returns the records that mark users as removed. A user who is already marked becomes the most recent entry. */
 export function removalRecords(
   image: Pick<ClusterImage, 'table'>,
   users: readonly string[],

@@ -8,7 +8,7 @@ import type { Decision, RequestOf, ResponseOf, ScramChange } from '../requests.t
 import { scramRecord } from './security-state.ts'
 import type { ImageState } from '../image/state.ts'
 
-/** The limits of Kafka. Fewer make passwords easy to guess, more make authentication slow. */
+/** Kafka's limits on SCRAM iterations. Too few make passwords easy to guess, and too many make authentication slow. */
 const MIN_ITERATIONS = 4096
 const MAX_ITERATIONS = 16_384
 const MAX_NAME_LENGTH = 10_000

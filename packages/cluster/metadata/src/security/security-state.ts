@@ -18,7 +18,7 @@ import type {
 } from '@millrace/security'
 import type { MetadataRecord, RecordValue } from '../records/records.ts'
 
-/** Kafka's numbers of the SCRAM mechanisms. */
+/** Kafka's numeric codes for the SCRAM mechanisms. */
 const MECHANISMS = { 'SCRAM-SHA-256': 1, 'SCRAM-SHA-512': 2 } as const
 const NO_BYTES = new Uint8Array(0)
 
@@ -27,7 +27,10 @@ export class SecurityState {
   readonly acls = new AclTable()
   readonly scramUsers = new Map<string, ReadonlyMap<ScramMechanism, ScramCredential>>()
   private quotaMap = new Map<string, ClientQuota>()
-  /** The map was returned to a caller, so the next change must replace it. A snapshot with thousands of quotas copies nothing. */
+  /**
+   * True once the quota map has been handed out, so that the next change must copy it. Copying on demand keeps it cheap
+   * to load a snapshot with thousands of quotas.
+   */
   private isQuotaMapShared = false
 
   get quotas(): ReadonlyMap<string, ClientQuota> {
@@ -82,7 +85,10 @@ export class SecurityState {
   }
 }
 
-/** Copied, because the bytes of a record are a part of the whole entry or snapshot. */
+/**
+ * Copies a credential out of its record, because the record's bytes are views that would pin the whole entry or
+ * snapshot.
+ */
 function toCredential({ iterations, salt, storedKey, serverKey }: RecordValue<'scramCredential'>): ScramCredential {
   return {
     iterations,

@@ -2,7 +2,7 @@ import type { ClusterImage } from '../image/image.ts'
 import { type MetadataRecord, rowRecord } from '../records/records.ts'
 import { ONLY_ROW } from '../records/table-records.ts'
 
-/** One of the first records of a new cluster. */
+/** Written when a cluster is created, so that its restore points cover all topics by default. */
 export const CREATED_WITH_BACKUPS: MetadataRecord = rowRecord('backupDefault', ONLY_ROW, { coversAllTopics: true })
 
 /** Whether the cluster was created by a release with restore points, so that they cover all topics by default. */

@@ -6,7 +6,7 @@ import { ONLY_ROW } from '../records/table-records.ts'
 
 type Tables = Pick<ClusterImage, 'table'>
 
-/** A topic that keeps its ID. `records` have its settings, heads and holds. */
+/** A topic to restore under its original ID. `records` hold its settings, tier heads and holds. */
 export interface RestoredTopic {
   readonly topicId: Uuid
   readonly name: string
@@ -16,12 +16,12 @@ export interface RestoredTopic {
   readonly records: readonly MetadataRecord[]
 }
 
-/** The steps of a deletion with a restore point, and those of an undelete. */
+/** The steps for deleting a topic after taking a restore point, and for undeleting it. */
 export type UndeleteStep = 'close' | 'reopen' | 'delete' | 'undelete' | 'open'
 
 /**
- * One step of a restore. For a cluster, `begin` fences earlier attempts, and only `add` has records and topics. `topic` has those of a single
- * topic that is restored into a running cluster. `undelete.ts` describes the other steps.
+ * One step of a restore. In a cluster restore, `begin` fences earlier attempts, and only `add` carries records and
+ * topics. The `topic` step restores a single topic into a running cluster. See `undelete.ts` for the other steps.
  */
 export interface RestoreStep {
   readonly attempt: Uuid
@@ -30,24 +30,27 @@ export interface RestoreStep {
   readonly topics: readonly RestoredTopic[]
 }
 
-/** The latest attempt of a restore that has not ended, or null. Meanwhile the cluster serves no applications, and neither uploads nor sweeps. */
+/**
+ * Returns the latest attempt of an unfinished restore, or null. During a restore, the cluster serves no applications,
+ * and does not upload to or sweep the bucket.
+ */
 export function restoreAttempt(image: Tables): Uuid | null {
   return image.table('restoreAttempt').get(ONLY_ROW)?.attempt ?? null
 }
 
-/** Null ends the restore. */
+/** Builds the record that sets the current restore attempt. A null attempt ends the restore. */
 export function restoreAttemptRecord(attempt: Uuid | null): MetadataRecord {
   return rowRecord('restoreAttempt', ONLY_ROW, attempt === null ? null : { attempt })
 }
 
-/** The restore point of a restore that has not ended. Every later attempt must use the same. */
+/** The restore point used by an unfinished restore. Every later attempt must use the same point. */
 export interface ClusterSource {
   readonly point: string
-  /** All its records are committed in this cluster. */
+  /** Whether all records of the restore point are committed in this cluster. */
   readonly isLoaded: boolean
 }
 
-/** Null unless the cluster is being restored from a restore point. */
+/** Returns the restore point from which the cluster is being restored, or null. */
 export function clusterSource(image: Tables): ClusterSource | null {
   return image.table('restoreSource').get(ONLY_ROW) ?? null
 }
@@ -57,13 +60,13 @@ export function clusterSourceRecord(source: ClusterSource | null): MetadataRecor
   return rowRecord('restoreSource', ONLY_ROW, source)
 }
 
-/** The topic of a restore point whose records a new topic gets. */
+/** The restore point and topic from which a restored topic gets its records. */
 export interface TopicSource {
   readonly point: string
   readonly topic: string
 }
 
-/** Null unless this single topic is being restored. */
+/** Returns the source of a single-topic restore, or null if this topic is not being restored on its own. */
 export function topicSource(image: Tables, topicId: Uuid): TopicSource | null {
   return image.table('restoreTopicSource').get(topicId) ?? null
 }
@@ -98,7 +101,10 @@ export function wasRestored(image: ClusterImage, name: string): boolean {
   return topic !== null && (restoreCount(topic) > 0 || topicIncarnation(image, topic.id) > 0)
 }
 
-/** The first leader epoch after the last undelete of a topic; 0 if there was none. It outlasts another deletion. */
+/**
+ * Returns the first leader epoch after the topic's last undelete, or 0 if it was never undeleted. The value survives if
+ * the topic is deleted again.
+ */
 export function topicIncarnation(image: Tables, topicId: Uuid): number {
   return image.table('undeletedTopic').get(topicId)?.incarnation ?? 0
 }
@@ -106,7 +112,10 @@ export function topicIncarnation(image: Tables, topicId: Uuid): number {
 /** Why clients can neither write nor read a topic. */
 export type TopicClosure = 'deleting' | 'undeleting'
 
-/** Null for a topic that is open. The companions that would be deleted with a topic are closed with it. */
+/**
+ * Returns why a topic is closed to clients, or null if it is open. Closing a topic also closes the companion topics
+ * that would be deleted with it.
+ */
 export function topicClosure(image: ClusterImage, name: string): TopicClosure | null {
   const deletions = image.table('topicDeletion')
   if (deletions.size === 0 && image.table('restoreTopicSource').size === 0) return null
@@ -117,13 +126,16 @@ export function topicClosure(image: ClusterImage, name: string): TopicClosure | 
   return causes.some((topic) => deletions.get(idOf(topic))?.point === null) ? 'deleting' : null
 }
 
-/** Objects of a partition that a restore could not adopt. They may be the only copy of their records, so they are not garbage. */
+/**
+ * Protects a partition's bucket objects that a restore could not adopt. They may be the only copy of their records, so
+ * they must not be swept.
+ */
 export interface Hold {
   readonly belowEpoch: number
   readonly aboveVersion: number
 }
 
-/** One for each restore that has left objects of the partition behind. */
+/** Returns a partition's holds, one for each restore that left objects behind. */
 export function readHolds(image: Tables, topicId: Uuid, partition: number): readonly Hold[] {
   return image.table('tierHolds').get(`${topicId}/${partition}`)?.holds ?? []
 }

@@ -22,7 +22,10 @@ import { checkName, newPartitions } from '../topics/topics.ts'
 import { deletionStep, incarnationRecords, openingRecords } from './undelete.ts'
 
 const CLUSTER_WIDE = { kind: 'broker', name: '' } as const
-/** More producer IDs than a cluster allocates after the oldest snapshot or restore point that it keeps. */
+/**
+ * The number of producer IDs that a restore skips. It exceeds what a cluster can have allocated since its oldest
+ * retained snapshot or restore point.
+ */
 const PRODUCER_ID_GAP = 1_000_000_000
 
 /** Decides one step of a restore. Each step can be repeated. */
@@ -34,7 +37,10 @@ export function restoreMetadata(context: MachineContext, request: RequestOf<'res
   }
 }
 
-/** Why no restore can begin in this cluster; null if one can. The caller must check that the topic of the schemas has no records. */
+/**
+ * Returns why a restore cannot begin in this cluster, or null. The caller must also check that the schemas topic is
+ * empty.
+ */
 export function restoreBlocker(image: ClusterImage): string | null {
   if (image.tierOwner === null)
     return 'not all brokers have the same remote.log.storage.url, or some nodes run an older release'
@@ -46,9 +52,9 @@ export function restoreBlocker(image: ClusterImage): string | null {
 }
 
 /**
- * What a restore copies from the `lost` cluster besides its topics. Nothing that belongs to single brokers is copied. Users of the
- * `present` cluster keep their passwords, so that the operator is not locked out. `laterOwners` counts the owners of the bucket after
- * the lost one, each of which may have used a range of producer IDs.
+ * Yields the cluster-wide metadata that a restore copies from the `lost` cluster, excluding topics and per-broker
+ * state. Users of the `present` cluster keep their passwords, so that the operator is not locked out. `laterOwners` is
+ * the number of clusters that owned the bucket after the lost one, each of which may have used a range of producer IDs.
  */
 export function* restoredClusterRecords(
   lost: ClusterImage,
@@ -58,17 +64,17 @@ export function* restoredClusterRecords(
   for (const [name, level] of lost.features)
     if (FEATURES.some((feature) => feature.name === name)) yield { name: 'featureLevel', value: { name, level } }
   const groups = Array.from(lost.configured('group').keys(), (name): ConfigResource => ({ kind: 'group', name }))
-  // The name stays behind, so that nobody mistakes a restored copy for the original cluster.
+  // Do not copy the cluster name, so that nobody mistakes a restored copy for the original cluster.
   for (const resource of [CLUSTER_WIDE, ...groups])
     for (const [name, value] of lost.configs(resource))
       if (name !== 'cluster.name') yield configRecord(resource, name, value)
   for (const [user, row] of lost.table('removedUser')) yield rowRecord('removedUser', user, row)
-  // Without a snapshot, the time is a number that counting has not reached.
+  // Without a snapshot, the used producer IDs are unknown. The time in milliseconds is a safe upper bound.
   const used =
     lost.clusterId === null
       ? Math.floor(nowMs)
       : Math.max(lost.nextProducerId, firstProducerId(lost.configs(CLUSTER_WIDE)))
-  // Unlike a new range, this setting also makes brokers drop the blocks that they hold.
+  // Use this setting and not an allocation record, because it also makes brokers drop the ID blocks that they hold.
   yield configRecord(CLUSTER_WIDE, 'producer.id.first', String(used + laterOwners * PRODUCER_ID_GAP))
   for (const [user, credentials] of lost.scramUsers)
     for (const [mechanism, credential] of credentials)
@@ -109,7 +115,7 @@ function stepRecords(
   return [...records, ...creationRecords(context, created)]
 }
 
-/** An internal topic of this cluster gives way only to one that brings records. */
+/** Whether to keep this cluster's own internal topic. It is replaced only if the restored topic has records. */
 function keepsOwn(image: ClusterImage, { name, records }: RestoredTopic): boolean {
   const hasRecords = clusterSource(image) !== null || records.some((record) => record.name === 'tierHead')
   return isInternalTopic(name) && image.topicByName(name) !== null && !hasRecords
@@ -128,7 +134,10 @@ function creationRecords(context: MachineContext, created: readonly RestoredTopi
   return created.flatMap((topic) => topicRecords(context, topic, placement))
 }
 
-/** A topic with the same name is internal or empty, and is replaced. */
+/**
+ * Builds the records that create a restored topic. Any existing topic with that name is internal or empty, and is
+ * replaced.
+ */
 function topicRecords(context: MachineContext, topic: RestoredTopic, placement: Placement): readonly MetadataRecord[] {
   const { topicId, name, leaderEpoch } = topic
   const replaced = context.state.topicByName(name)

@@ -13,8 +13,9 @@ const MAX_NAME_LENGTH = 1024
 const MAX_SEGMENTS = 0x7fff_ffff
 
 /**
- * Accepts the first claim and the next generation, decides each commit separately and in order, and forgets the deleted topics that were purged. A partition without
- * tiered storage commits only its log start.
+ * Handles a broker's remote tier updates. It accepts the first bucket claim and the next tier generation, decides each
+ * commit independently and in order, and forgets purged topics. A partition without tiered storage commits only its log
+ * start.
  */
 export function commitTiers(
   { state, splitter }: MachineContext,
@@ -22,7 +23,7 @@ export function commitTiers(
 ): Decision<ResponseOf<'commitTiers'>> {
   const stale = epochError(state.brokers.get(brokerId), brokerEpoch)
   if (stale !== ErrorCode.NONE) return { records: [], response: [...commits, ...purged].map(() => stale) }
-  // What a broker has done in another bucket does not count.
+  // Ignore work done by a broker whose bucket is not the cluster's.
   const isElsewhere = brokerTierLocation(state, brokerId) !== state.tierLocation
   const records = claim === null || isElsewhere || state.tierClaim !== null ? [] : claimRecords(state, claim)
   if (!isElsewhere) records.push(...generationRecords(state, generation))
@@ -52,7 +53,10 @@ export function commitTiers(
   return { records, response }
 }
 
-/** Uploaded records are final, so a leader uploads none while it may be a stale copy that a better one will replace. */
+/**
+ * Whether the leader may upload segments. Uploads are final, so it must not while it may be a stale copy that a more
+ * complete replica will replace.
+ */
 export function mayUpload({ staleLeaderEpoch, uncompared }: PartitionImage): boolean {
   return staleLeaderEpoch === 0 || uncompared.length === 0
 }
@@ -78,7 +82,7 @@ function leaderError(image: ClusterImage, brokerId: number, commit: TierCommit):
 
 function successorError(old: TierHead, { startOffset, next }: TierCommit): ErrorCode | null {
   if (!Number.isSafeInteger(startOffset)) return ErrorCode.INVALID_REQUEST
-  // No name of a manifest is used twice, so this is the retry of a commit whose response was lost.
+  // Manifest names are unique, so a matching name means a retry of a commit whose response was lost.
   if (next === null || (next.version === old.version && next.manifest === old.manifest)) return null
   if (next.version !== old.version + 1) return ErrorCode.INVALID_UPDATE_VERSION
   const { manifest, endOffset, bytes, segments } = next

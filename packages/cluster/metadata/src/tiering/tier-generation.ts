@@ -3,8 +3,9 @@ import { type MetadataRecord, rowRecord } from '../records/records.ts'
 import { ONLY_ROW } from '../records/table-records.ts'
 
 /**
- * A counter that brokers raise after they have changed the bucket, and then copy to it. Metadata with a lower generation than its bucket
- * has lost changes. Unlike the index of the log, it does not catch up while such a cluster runs.
+ * A counter that brokers increment after changing the bucket, and then write to the bucket. If the metadata's
+ * generation is lower than the bucket's, the metadata has lost changes. The log index could not show this, because it
+ * keeps growing while such a cluster runs.
  */
 export function tierGeneration(image: Pick<ClusterImage, 'table'>): number {
   return image.table('tierGeneration').get(ONLY_ROW)?.generation ?? 0

@@ -4,16 +4,16 @@ import type { Uuid } from '@millrace/base'
 export interface TierExtent {
   /** The name of the manifest under the partition's prefix in the bucket; null if there is none. */
   readonly manifest: string | null
-  /** The offset after the last record that was uploaded, also if it has expired since; 0 without a manifest. */
+  /** The offset after the last uploaded record, even if that record has expired. It is 0 without a manifest. */
   readonly endOffset: number
-  /** The leader epoch of that record; -1 without a manifest. */
+  /** The leader epoch of the last uploaded record, or -1 without a manifest. */
   readonly lastEpoch: number
   /** The size of the manifest's record batches. */
   readonly bytes: number
   readonly segments: number
 }
 
-/** The committed state of a partition's remote tier. Only the objects that it refers to count. */
+/** The committed state of a partition's remote tier. Only the objects that it references are part of the log. */
 export interface TierHead extends TierExtent {
   /** Increases whenever the manifest is replaced or dropped. A partition without a head has version 0. */
   readonly version: number
@@ -43,7 +43,9 @@ export const NO_TIER_HEAD: TierHead = Object.freeze({
   segments: 0,
 })
 
-/** The log start offset that clients see: that of the remote tier while it has records, else that of the local log. */
+/**
+ * Returns the log start offset that clients see: the remote tier's start if it has records, or else the local log's.
+ */
 export function effectiveLogStart(head: TierHead | null, localLogStart: number): number {
   if (head === null) return localLogStart
   return head.startOffset < head.endOffset ? head.startOffset : Math.max(head.startOffset, localLogStart)

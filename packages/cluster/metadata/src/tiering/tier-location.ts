@@ -10,7 +10,7 @@ export function brokerTierLocation(image: ClusterImage, brokerId: number): strin
   return image.table('tierLocation').get(String(brokerId))?.location ?? ''
 }
 
-/** Records the location of a broker. It becomes the location of the cluster once all brokers have it. */
+/** Records a broker's bucket location. The cluster adopts a location once all brokers report it. */
 export function locateTier(
   { state, config }: MachineContext,
   { brokerId, location, outdatedNodes }: RequestOf<'locateTier'>,
@@ -22,16 +22,16 @@ export function locateTier(
     (id) => id === brokerId || brokerTierLocation(state, id) === location,
   )
   if (isAgreed && location !== '' && location !== state.tierLocation && outdatedNodes.length === 0) {
-    // A fork, so that the placement of replicas does not depend on it.
+    // Fork the generator, so that drawing the owner token does not affect replica placement.
     const owner = state.tierOwner ?? randomUuid(config.random.fork('tier owner'))
-    // A cluster with uploaded segments can only move to a copy of its objects.
+    // Keep the claim if segments have been uploaded, so that the cluster can move only to a copy of its bucket.
     const claim = state.tiers.hasManifests ? state.tierClaim : null
     records.push({ name: 'tierOwner', value: { owner, location, claim } })
   }
   return { records, response: succeeded }
 }
 
-/** Makes the store that has this claim the cluster's. */
+/** Returns the records that accept a claim, which makes the store that holds it the cluster's bucket. */
 export function claimRecords(
   { tierOwner: owner, tierLocation: location }: ClusterImage,
   claim: Uuid,

@@ -1,6 +1,6 @@
 import { bool, int32, int64, nullableString, record, string, uuid } from '@millrace/codec'
 
-/** The cluster uses remote storage at this location. It precedes the other records of tiered storage. */
+/** Sets the location of the cluster's remote storage. It precedes all other tiered storage records. */
 const TierOwnerRecord = record({
   type: 17,
   name: 'tierOwner',
@@ -9,7 +9,7 @@ const TierOwnerRecord = record({
   fields: { owner: uuid, location: string, claim: nullableString },
 })
 
-/** The whole head of a partition. */
+/** The complete committed state of a partition's remote tier. */
 const TierHeadRecord = record({
   type: 18,
   name: 'tierHead',
@@ -28,7 +28,10 @@ const TierHeadRecord = record({
   },
 })
 
-/** The head of every partition of the topic gets the next version and no manifest. It is one record, so it is atomic with the setting. */
+/**
+ * Drops the manifests of all of a topic's partitions, and increments their tier head versions. It is a single record,
+ * so that it is atomic with the setting that disables tiering.
+ */
 const DropTierRecord = record({
   type: 19,
   name: 'dropTier',
@@ -37,7 +40,7 @@ const DropTierRecord = record({
   fields: { topicId: uuid },
 })
 
-/** A deleted topic has objects in remote storage, or no longer has any. */
+/** Records whether a deleted topic still has objects in remote storage. */
 const DeletedTieredTopicRecord = record({
   type: 20,
   name: 'deletedTieredTopic',

@@ -2,17 +2,17 @@ import type { Uuid } from '@millrace/base'
 import type { MetadataRecord, RecordValue } from '../records/records.ts'
 import { NO_TIER_HEAD, type TierHead } from './tier-head.ts'
 
-/** All nodes must forget the same topics, so this is not a setting. */
+/** The number of purged topics to remember. It is not configurable, because all nodes must forget the same topics. */
 const MAX_PURGED = 1000
 
 /** The part of the image that describes remote storage. A topic without heads takes no memory here. */
 export class TierState {
   owner: RecordValue<'tierOwner'> | null = null
-  /** Names by topic id. */
+  /** The names of deleted topics that may still have remote objects, by topic id. */
   deleted = new Map<Uuid, string>()
-  /** Oldest first. */
+  /** The ids of deleted topics whose remote objects have been removed, oldest first. */
   purged = new Set<Uuid>()
-  /** By topic id and partition number. */
+  /** The tier heads, keyed by topic id and indexed by partition number. */
   private heads = new Map<Uuid, (TierHead | undefined)[]>()
   private headCount = 0
 
@@ -39,7 +39,7 @@ export class TierState {
     heads[partition] = head
   }
 
-  /** A commit that is still on its way is not the successor of the new version. */
+  /** Drops a topic's manifests, and increments each head's version so that commits still in flight are rejected. */
   dropManifests(topicId: Uuid, partitions: number): void {
     for (let partition = 0; partition < partitions; partition++) {
       const { version, startOffset } = this.head(topicId, partition) ?? NO_TIER_HEAD
@@ -47,7 +47,7 @@ export class TierState {
     }
   }
 
-  /** An undeleted topic takes its prefix back. */
+  /** Stops treating a topic as deleted, because an undeleted topic reuses its prefix in the bucket. */
   addTopic(topicId: Uuid): void {
     this.deleted.delete(topicId)
     this.purged.delete(topicId)
@@ -76,7 +76,7 @@ export class TierState {
     return copy
   }
 
-  /** The records of a snapshot. */
+  /** Yields the records that represent this state in a snapshot. */
   *records(): Iterable<MetadataRecord> {
     if (this.owner !== null) yield { name: 'tierOwner', value: this.owner }
     for (const [topicId, heads] of this.heads)

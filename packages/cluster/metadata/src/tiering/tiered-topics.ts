@@ -24,7 +24,7 @@ export function checkTiering(image: ClusterImage, topic: string, next: Propertie
 }
 
 function enabledProblem(image: ClusterImage, topic: string, next: Properties): string | null {
-  // Earlier releases accepted it for the audit log.
+  // Allow an internal topic that is already tiered, because earlier releases permitted that for the audit log.
   if (isInternalTopic(topic) && !isTiered(image, topic)) return `the internal topic ${topic} cannot use tiered storage`
   if (mirrorSource(next) !== null) return 'a mirror topic cannot use tiered storage; enable it after the promotion'
   return isTiered(image, topic) ? null : tierLocationProblem(image)
@@ -44,7 +44,7 @@ export function defaultPolicyProblem(image: ClusterImage, policy: string): strin
   return null
 }
 
-/** The record that accompanies these settings if they disable tiered storage. */
+/** Returns the record that drops a topic's remote tier, if the new settings disable tiered storage. */
 export function droppedTier(image: ClusterImage, { kind, name }: ConfigResource, next: Properties): MetadataRecord[] {
   const topic = kind === 'topic' && isTiered(image, name) && !isSet(next, ENABLE) ? image.topicByName(name) : null
   return topic === null ? [] : [{ name: 'dropTier', value: { topicId: topic.id } }]

@@ -1,10 +1,11 @@
-// The controller's part in a deletion with a restore point, and in an undelete. A step can arrive twice or late.
+// The controller's steps for deleting a topic with a restore point, and for undeleting it. Any step can arrive twice or
+// late.
 //
-//   close     stops the writes and deliveries of a topic. It fences earlier attempts.
-//   reopen    gives up a deletion.
-//   delete    deletes the topic, if it has been closed since this attempt closed it.
-//   undelete  creates a topic and its companions with their old IDs, closed.
-//   open      opens them together.
+// - `close` stops a topic's writes and deliveries, and fences earlier attempts.
+// - `reopen` abandons a deletion.
+// - `delete` deletes the topic, provided that it has stayed closed since this attempt closed it.
+// - `undelete` recreates a topic and its companion topics with their old IDs, still closed.
+// - `open` opens the recreated topics together.
 import { ErrorCode, deletedWith } from '@millrace/base'
 import type { MachineContext } from '../context.ts'
 import { metadataLevel, supports } from '../records/levels.ts'
@@ -52,7 +53,7 @@ export function incarnationRecords(context: MachineContext, topics: readonly Res
   })
 }
 
-/** Decides `open`. The leader epoch of each topic is the incarnation that the attempt has filled. */
+/** Decides the `open` step. Each topic's `leaderEpoch` identifies the incarnation that this attempt has restored. */
 export function openingRecords({ state }: MachineContext, topics: readonly RestoredTopic[]): MetadataRecord[] {
   return topics.flatMap(({ topicId, name, leaderEpoch }) => {
     if (!state.topics.has(topicId) || topicIncarnation(state, topicId) !== leaderEpoch)

@@ -7,8 +7,8 @@ import { Rejected } from '../outcome.ts'
 const MAX_MESSAGE_BYTES = TOPIC_KEYS.get('max.message.bytes') as ConfigKey
 
 /**
- * Restores the fixed settings of a companion that a request has removed, and throws `Rejected` if it has changed one.
- * A wrong value that the topic already has does not prevent other changes.
+ * Enforces the fixed settings of a companion topic, such as a schedule topic. It restores removed settings, and throws
+ * `Rejected` for changed ones. A wrong value that is already stored does not block other changes.
  */
 export function keepFixedConfigs(topic: string, before: Properties, next: Map<string, string>): void {
   for (const [name, fixed] of Object.entries(fixedConfigs(topic))) {
@@ -23,7 +23,7 @@ export function keepFixedConfigs(topic: string, before: Properties, next: Map<st
   }
 }
 
-/** Adds to the changes of a request what the companions of the changed topics inherit. */
+/** Extends a request's changes with the settings that companion topics inherit from the changed topics. */
 export function addInheritedChanges(image: ClusterImage, broker: Properties, altered: Map<string, Altered>): void {
   const ownerSettings = (own: Properties): OwnerSettings => ({
     maxMessageBytes: Number(topicConfigValue(MAX_MESSAGE_BYTES, own, broker).value),

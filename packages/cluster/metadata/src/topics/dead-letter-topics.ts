@@ -7,8 +7,8 @@ const AUTO_CREATE = 'errors.deadletterqueue.auto.create.topics.enable'
 const ENABLED = 'errors.deadletterqueue.group.enable'
 
 /**
- * Why share groups cannot write dead letters to a topic, and what to do; null if they can, or if the broker may create the topic.
- * Brokers write without ACLs, so the topic itself must allow it.
+ * Explains why share groups cannot write dead letters to a topic. Returns null if they can, or if the broker may create
+ * the topic. Brokers bypass ACLs, so the topic itself must opt in.
  */
 export function deadLetterTopicProblem(
   image: ClusterImage,
@@ -32,7 +32,9 @@ export function deadLetterTopicProblem(
     : null
 }
 
-/** What is wrong with the dead letter topic that a group is given. An unchanged one is not checked, so that it never blocks other changes. */
+/**
+ * Validates a group's new dead letter topic. An unchanged value is not checked, so that it never blocks other changes.
+ */
 export function newDeadLetterTopicProblem(
   image: ClusterImage,
   brokerProperties: Properties,

@@ -3,13 +3,16 @@ import { DELETE_PROTECTION, parseBoolean } from '@millrace/settings'
 import type { ClusterImage } from '../image/image.ts'
 import { topicSource } from '../tiering/restore-state.ts'
 
-/** Whether a topic has `delete.protection=true`. An unfinished restore has copied the setting, but can be given up. */
+/**
+ * Whether a topic has `delete.protection=true`. The setting is ignored while the topic is being restored, so that the
+ * restore can be abandoned.
+ */
 export function isDeleteProtected(image: ClusterImage, name: string): boolean {
   const isSet = parseBoolean(image.configs({ kind: 'topic', name }).get(DELETE_PROTECTION) ?? '')
   return isSet && topicSource(image, image.topicByName(name)?.id ?? '') === null
 }
 
-/** Why a topic must not be deleted, or null if it may. A topic and its schedule protect each other. */
+/** Returns why a topic must not be deleted, or null. Protecting either a topic or its schedule topic protects both. */
 export function protectionProblem(image: ClusterImage, topic: string): string | null {
   const found = [topic, scheduleTarget(topic) ?? topic, ...deletedWith(topic)].find((name) =>
     isDeleteProtected(image, name),

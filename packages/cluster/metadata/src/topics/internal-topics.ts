@@ -5,15 +5,15 @@ import { Rejected } from '../outcome.ts'
 const CLEANUP_POLICY = 'cleanup.policy'
 const COMPACT = 'compact'
 
-/** What the brokers store in an internal topic, for messages. */
+/** Describes the content of an internal topic, for error messages. */
 function describeContent(topic: string): string {
   if (topic === SHARE_STATE_TOPIC) return 'the state of share groups'
   return topic === OFFSETS_TOPIC ? 'consumer groups and their offsets' : 'the state of transactions'
 }
 
 /**
- * Throws `Rejected` if no partitions may be added to the topic. The number of partitions decides where a coordinator looks for a group or a
- * transactional id, so with another number it would not find them.
+ * Throws `Rejected` if the topic's partition count is fixed. Coordinators locate groups and transactional ids by that
+ * count, and would not find them if it changed.
  */
 export function checkMayGrow(topic: string): void {
   if (hasOnePartition(topic))
@@ -29,8 +29,8 @@ export function checkMayGrow(topic: string): void {
 }
 
 /**
- * The settings of a topic, where internal topics are always compacted: retention would delete state that is still in use. Throws `Rejected` if
- * a request specifies otherwise. `before` are the stored settings: earlier releases accepted any policy.
+ * Forces compaction on internal topics, because retention would delete live state. Throws `Rejected` if a request sets
+ * another policy. `before` holds the stored settings, in which earlier releases may have left any policy.
  */
 export function withCompaction(topic: string, settings: Properties, before?: Properties): Properties {
   if (!INTERNAL_TOPICS.has(topic)) return settings

@@ -28,10 +28,10 @@ import { restoreAttempt, topicIncarnation } from '../tiering/restore-state.ts'
 import { configRecord, partitionRecord } from '../image/snapshot.ts'
 import { checkTiering, deletedTier } from '../tiering/tiered-topics.ts'
 
-/** Without split decisions, all changes after a failure must fit into one log entry. */
+/** The partition limit without split decisions, when all changes after a failure must fit into one log entry. */
 export const MAX_UNSPLIT_PARTITIONS = 100_000
 
-/** Each topic is checked separately. All valid ones are created. */
+/** Validates each topic independently, and creates all valid topics. */
 export function* createTopics(
   context: MachineContext,
   { topics, validateOnly }: RequestOf<'createTopics'>,
@@ -55,7 +55,10 @@ export function* createTopics(
   })
 }
 
-/** A part ends only between topics, so each topic is changed whole or not at all. `decide` adds records, and counts its partitions as visited. */
+/**
+ * Decides a request topic by topic. Parts end only between topics, so each topic changes atomically. `decide` appends
+ * its records and counts its partitions as visited.
+ */
 function* eachTopic<T, R>(
   { splitter }: MachineContext,
   topics: readonly T[],
@@ -67,7 +70,7 @@ function* eachTopic<T, R>(
     if (splitter.isFull) records = yield* splitter.endPart(records)
     splitter.visited++
     response.push(decide(topic, records))
-    // A large topic cannot be divided, but it can be planned in one turn and written in the next.
+    // A large topic cannot be split across parts, so at least yield between planning it and writing it.
     if (records.length > 2 * splitter.size) yield []
   }
   return { records, response }
@@ -93,10 +96,10 @@ export function checkName({ state }: MachineContext, name: string, created: Read
     )
 }
 
-/** What the rest of a request may still create, and where. */
+/** The number of partitions that a request may still create, and the state for placing them. */
 interface Budget {
   partitions: number
-  /** The partitions of the cluster before the request. */
+  /** The cluster's partition count before the request. */
   readonly existing: number
   readonly placement: Placement
   readonly directories: DirectoryPlacement
@@ -213,17 +216,18 @@ export function newPartitions(
   topic: TopicImage,
   assignments: readonly (readonly number[])[],
 ): readonly MetadataRecord[] {
-  // The topic may have had these partitions before a restore. Clients ignore a leader whose epoch is below the one that they knew then.
+  // Start above any epoch that these partitions may have had before a restore, because clients ignore a leader with a
+  // lower epoch than they have seen.
   const leaderEpoch = Math.max(restoreCount(topic) * RESTORE_GAP, topicIncarnation(state, topic.id))
-  // A broker whose other disks are cordoned gets the replica on a full one.
+  // Check the directory that would actually be chosen, which can be a full disk if the others are cordoned.
   const hasSpace = (broker: BrokerImage): boolean => !broker.fullDirectories.includes(placement.peek(broker))
   return assignments.map((replicas, at) => {
     const active = replicas.filter((id) => isActive(state.brokers.get(id) as BrokerImage))
     const withFreeSpace = active.filter((id) => hasSpace(state.brokers.get(id) as BrokerImage))
     const isr = withFreeSpace.length > 0 ? withFreeSpace : active
     const partition = topic.partitions.length + at
-    // A replica of an inactive broker is known to be blank. If the other replicas turn out to be blank as well, the partition need not wait
-    // for it.
+    // Leave an inactive broker's replica without a directory, which marks it as blank. If the other replicas turn out
+    // to be blank too, the partition need not wait for it.
     const directories = replicas.map((id) =>
       active.includes(id) ? placement.assign(state.brokers.get(id) as BrokerImage) : UNASSIGNED,
     )

@@ -6,14 +6,14 @@ export const PROTOCOL = levelOfFeature('balancer')
 export const DELAY_MS = 5_000
 export const REPLACE_AFTER_MS = 30_000
 
-/** A cluster with automatic balancing, whose time passes and whose replicas catch up when the test says so. */
+/** A cluster with automatic balancing, in which the test controls the clock and when replicas catch up. */
 export class BalancedCluster extends Harness {
   progress: BalancerProgress | null = null
   nowMs = 0
-  /** All changes of the balancer. */
+  /** All changes that the balancer has made. */
   readonly made: BalancerChange[] = []
 
-  /** The brokers get the ids from 1 on. */
+  /** Creates one broker per entry of `racks`, with ids starting at 1. */
   constructor(racks: readonly (string | null)[], settings: Record<string, string> = {}) {
     super()
     for (const [at, rack] of racks.entries()) this.join(at + 1, rack)
@@ -53,7 +53,7 @@ export class BalancedCluster extends Harness {
     return this.all.filter(({ replicas }) => replicas.includes(id)).length
   }
 
-  /** One step, a second after the previous one. */
+  /** Advances the clock by a second and runs one balancer step. */
   step(): readonly BalancerChange[] {
     this.nowMs += 1_000
     const { nowMs, progress } = this
@@ -64,12 +64,12 @@ export class BalancedCluster extends Harness {
     return response.changes
   }
 
-  /** Time passes, and nothing catches up. */
+  /** Runs the balancer for `seconds` without letting any replica catch up. */
   wait(seconds: number): void {
     for (let second = 0; second < seconds; second++) this.step()
   }
 
-  /** Time passes, and everything catches up at once. */
+  /** Runs the balancer for `seconds`, letting all replicas catch up immediately. */
   run(seconds: number): void {
     for (let second = 0; second < seconds; second++) {
       this.step()
@@ -77,7 +77,7 @@ export class BalancedCluster extends Harness {
     }
   }
 
-  /** The leader adds these replicas to the ISR, as far as their brokers can be in it. */
+  /** Makes the leader add these replicas to the ISR, if their brokers are eligible. */
   catchUp(partition: PartitionImage, replicas = partition.replicas): void {
     const { topicId, leader, leaderEpoch, partitionEpoch } = partition
     const able = replicas.filter((id) => {

@@ -88,7 +88,8 @@ class Scene {
     }
     const changed = cluster.all.filter((one) => one.partitionEpoch !== before.get(nameOf(one))?.partitionEpoch)
     this.expect(changed.map(nameOf).toSorted()).toEqual(changes.map(nameOf).toSorted())
-    // A move that waited copies again when its leader is back, so only a start has to find a free slot.
+    // Check the move limit only when a move starts. An idle move may resume without a free slot when its leader
+    // returns.
     const hasStarted = changes.some(
       ({ from, to, reason }) => !isCancellation(reason) && to.some((id) => !from.includes(id)),
     )
@@ -123,7 +124,7 @@ class Scene {
     this.downSinceMs.set(id, this.cluster.nowMs)
   }
 
-  /** The pairs of replicas that share a rack. */
+  /** Counts the pairs of replicas that share a rack. */
   crowding(replicas: readonly number[]): number {
     const racks = replicas.map((id) => this.racks[id - 1] ?? id)
     return racks.flatMap((rack, at) => racks.slice(0, at).filter((other) => other === rack)).length
@@ -182,7 +183,7 @@ class Scene {
     return leader !== -1 && addingReplicas.some((id) => !isr.includes(id) && this.isUp(id))
   }
 
-  /** No move waits for a new replica that is unwanted, or that will never catch up. */
+  /** Checks that no move is waiting for a new replica that is unwanted or will never catch up. */
   private checkGivenUp(): void {
     const { cluster } = this
     const { moves } = balancerState(cluster.committed)

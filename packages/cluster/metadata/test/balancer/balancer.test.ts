@@ -7,7 +7,7 @@ import { directory } from '../harness.ts'
 const NO_RACKS = [null, null, null]
 const TWO_PER_RACK = ['a', 'b', 'c', 'a', 'b', 'c']
 
-/** Broker 4 has just joined, and copies its first two partitions. */
+/** Creates a cluster in which broker 4 has just joined and is copying its first two partitions. */
 function joining(): BalancedCluster {
   const cluster = new BalancedCluster(NO_RACKS, { 'max.moves': '2' })
   cluster.placed('t', 12, 3)
@@ -202,7 +202,7 @@ test('a misspelled setting is rejected', () => {
   )
 })
 
-/** The only move allowed, from broker 1 to another one, has just begun. */
+/** Creates a cluster limited to one move at a time, in which a move away from broker 1 has just begun. */
 function movingOne(assignments: readonly (readonly number[])[]): BalancedCluster {
   const cluster = new BalancedCluster(NO_RACKS, { 'max.moves': '1' })
   cluster.topic('t', assignments)

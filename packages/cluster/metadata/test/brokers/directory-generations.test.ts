@@ -14,7 +14,10 @@ const generations = (...pairs: readonly (readonly [Uuid, number])[]): Pick<Regis
 const reportGeneration = (cluster: Harness, ...pairs: readonly (readonly [Uuid, number])[]): number =>
   cluster.ask({ kind: 'reportGenerations', brokerId: 1, brokerEpoch: cluster.epoch(1), ...generations(...pairs) }).error
 
-/** Broker 1 has two directories, each with a partition and the generation 50. By default the other brokers are in sync with it. */
+/**
+ * Creates a cluster in which broker 1 has two directories at generation 50, each with one partition. By default the
+ * other brokers are in sync.
+ */
 const withGenerations = (replicas: readonly number[] = [1, 2, 3]): Harness => {
   const cluster = new Harness({ 'min.insync.replicas': '2' })
   cluster.register(1, { directories: [first, second] })
@@ -54,7 +57,7 @@ describe('a directory with a smaller generation than the last reported one', () 
     expect(outdated(cluster)).toEqual([])
   })
 
-  /** Broker 1 was alone in sync, and is back with an older copy. */
+  /** Creates a cluster in which broker 1 was the only in-sync replica, and has returned with an older copy. */
   const lastLeader = (): Harness => {
     const cluster = withGenerations([1, 2])
     cluster.configure('topic', 't', { 'min.insync.replicas': '1' })
@@ -128,7 +131,7 @@ describe('after a change by a controller of an earlier release', () => {
     const same = { ...UNCHANGED, topicId, partition: 0, leader, leaderEpoch, leaderRecovery: 0 }
     cluster.commit([{ name: 'partitionChange', value: { ...same, partitionEpoch: partitionEpoch + 1, ...more } }])
   }
-  /** The last leader is an older copy, and the partition waits for broker 3. */
+  /** Creates a cluster in which the last leader has an older copy, and the partition is waiting for broker 3. */
   const waiting = (): Harness => {
     const cluster = withGenerations()
     for (const id of [2, 3]) cluster.fence(id)

@@ -5,7 +5,7 @@ import { directory, Harness } from '../harness.ts'
 
 const IDS = [directory(1), directory(1, 1)] as const
 
-/** Broker 1 has the directories /d0 and /d1, and broker 2 is of an earlier release. */
+/** Starts broker 1 with the directories /d0 and /d1, and broker 2 as an earlier release. */
 function started(...changes: readonly Partial<LogDirReport>[]) {
   const cluster = new Harness().start(2)
   const logDirs = IDS.map((directoryId, at) => ({

@@ -15,7 +15,9 @@ function someBrokers(random: SeededRandom, count: number): number[] {
   return Array.from({ length: count }, () => rest.splice(random.below(rest.length), 1)).flat()
 }
 
-/** Many are being reassigned, and some of those complete with their next change. */
+/**
+ * Creates a random partition. Many have a reassignment in progress, and some of those complete with their next change.
+ */
 function randomPartition(random: SeededRandom): Omit<RecordValue<'partition'>, 'topicId' | 'partition'> {
   const replicas = someBrokers(random, 1 + random.below(5))
   const isr = replicas.filter(() => random.below(4) > 0)
@@ -51,7 +53,7 @@ function* randomTopics(random: SeededRandom): Iterable<MetadataRecord> {
       yield { name: 'partition', value: { topicId, partition, ...randomPartition(random) } }
     if (random.below(3) === 0) yield configRecord({ kind: 'topic', name }, 'min.insync.replicas', '3')
     if (random.below(3) === 0) yield configRecord({ kind: 'topic', name }, 'unclean.leader.election.enable', 'true')
-    // After a deletion, a node that loads a snapshot numbers the topics differently.
+    // Delete some topics, so that a node that loads a snapshot assigns different topic serial numbers.
     if (random.below(6) === 0) yield { name: 'removeTopic', value: { topicId } }
   }
 }
@@ -64,7 +66,7 @@ test('nodes compute from the records of many leaving brokers what one atomic dec
     using _ = overrideLimits({ decisionPartitions: 2 ** random.below(8) })
     const start = new Fork(cluster.committed, new Map())
     start.write([SPLIT_DECISIONS, ...randomTopics(random)])
-    // 9 or 10 leave range by range, and 8 or 11 broker by broker.
+    // Cover both paths: 9 or 10 brokers leave range by range, and 8 or 11 leave broker by broker.
     const gone = someBrokers(random, 8 + random.below(4))
     const brokers = gone.map((brokerId) => ({ brokerId, brokerEpoch: cluster.epoch(brokerId) }))
     const [atomic, divided] = [new Fork(start.follower, new Map()), new Fork(start.follower, new Map())]

@@ -22,7 +22,7 @@ class Outages {
     this.cluster.topic('t', [BROKERS])
   }
 
-  /** Returns the records of the leader in the end, and those of the best copy. */
+  /** Simulates an outage and recovery. Returns the record counts of the final leader and of the best copy. */
   strike(): readonly [led: number, best: number] {
     const { cluster, draw } = this
     const writtenEpoch = cluster.partition('t').leaderEpoch
@@ -61,7 +61,7 @@ class Outages {
     this.cluster.ask({ kind: 'reportGenerations', brokerId, brokerEpoch: this.cluster.epoch(brokerId), generations })
   }
 
-  /** A follower that has more than its leader reports it. */
+  /** Makes a broker follow the leader, and report it if the leader has fewer records. */
   private follow(brokerId: number, writtenEpoch: number): void {
     const { topicId, leader, leaderEpoch } = this.cluster.partition('t')
     if (leader === -1) return

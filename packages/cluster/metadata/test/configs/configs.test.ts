@@ -44,7 +44,7 @@ describe('changing settings incrementally', () => {
     expect(change({ name: 'cleanup.policy', operation: 'append', value: 'delete' })).toBe(ErrorCode.INVALID_CONFIG)
     expect(change(remove('cleanup.policy'))).toBe(0)
     expect(policy()).toBe('compact')
-    // Earlier releases stored any policy. It must not stand in the way of other changes.
+    // Earlier releases accepted any cleanup policy, and such a stored policy must not block other changes.
     cluster.commit([configRecord({ kind: 'topic', name: OFFSETS_TOPIC }, 'cleanup.policy', 'delete')])
     expect(change(set('segment.bytes', '3000000'))).toBe(0)
     expect(settings(cluster, 'topic', OFFSETS_TOPIC)).toEqual({

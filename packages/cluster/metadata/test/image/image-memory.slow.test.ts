@@ -17,7 +17,7 @@ test('a partition needs at most 300 bytes, and much less in a second image that 
   const loaded = bytes()
   expect(loaded).toBeLessThan(300)
 
-  // In a function, so that no variable keeps the second image afterwards.
+  // Use a function, so that the second image can be garbage-collected afterwards.
   function changeBoth(): number {
     const second = image.clone()
     expect(bytes() - loaded).toBeLessThan(20)

@@ -1,4 +1,5 @@
-// Builds large images from records, without a controller. Replicas are placed at random, so that hardly two partitions have the same.
+// Builds large images from records, without a controller. Replicas are placed at random, so few partitions have the
+// same replica list.
 import { randomUuid, type Uuid } from '@millrace/base'
 import { SeededRandom } from '../../../runtime/src/random.ts'
 import { encodeBatch, type MetadataRecord, type PartitionImage, type RecordValue } from '../../src/index.ts'
@@ -10,7 +11,7 @@ export interface Size {
   readonly partitionsPerTopic: number
 }
 
-/** The fields of a partition that are rarely set. */
+/** Default values for the partition fields that are rarely set. */
 export const USUAL = {
   elr: [],
   lastKnownElr: [],
@@ -69,7 +70,7 @@ export function* allPartitions(image: ImageState): Iterable<PartitionImage> {
   for (const topic of image.topics.values()) yield* topic.partitions
 }
 
-/** The state after a power failure. It needs the most memory among the states that all partitions can have at once. */
+/** A partition's state after a power failure, the largest state that all partitions can be in at once. */
 export function outage({ replicas, directories }: PartitionImage): Change {
   return {
     leader: -1,

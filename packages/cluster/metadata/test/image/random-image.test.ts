@@ -136,7 +136,7 @@ function nameOf({ topicId, partition }: PartitionImage): string {
 const FIELDS = Object.keys({ ...USUAL, topicId: 0, topic: 0, partition: 0, leaderEpoch: 0, partitionEpoch: 0 })
 FIELDS.push('replicas', 'directories', 'isr', 'leader', 'from', 'to')
 
-/** Much faster to compare than objects. */
+/** Serializes a partition, because strings are much faster to compare than objects. */
 function text(partition: PartitionImage): string {
   return JSON.stringify(partition, FIELDS)
 }
@@ -173,7 +173,7 @@ test.each(SEEDS)('an image, its clones and the topics that it returned are indep
   for (let step = 1; step <= 60; step++) {
     const run = runs[random.below(runs.length)] as Run
     run.step()
-    // Sharing with an image in another state must not change either.
+    // Sharing memory between images in different states must not change either image.
     const everything = { partitions: changedPartitions(run.model) }
     for (const other of runs) other.image.share(run.image, everything)
     if (step % 15 === 0) runs.push(new Run(random, run.image.clone(), run.model))

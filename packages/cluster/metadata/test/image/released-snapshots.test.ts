@@ -2,7 +2,9 @@ import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { createImage, type PartitionImage } from '../../src/index.ts'
 
-/** A snapshot that the release wrote after broker 1 was fenced, and the partitions as its own image returned them. */
+/**
+ * A snapshot written by a past release after broker 1 was fenced, with the partitions as that release reported them.
+ */
 interface Released {
   readonly release: string
   readonly snapshot: string
@@ -10,7 +12,7 @@ interface Released {
 }
 
 const RECORDED = readFileSync(new URL('released-snapshots.json', import.meta.url), 'utf8')
-// The releases have another name for this field. Snapshots store only its tag.
+// Past releases used another name for this field. Snapshots store only its tag, so they are unaffected.
 const RELEASED = JSON.parse(RECORDED.replaceAll('"lineEpoch"', '"lastNonIsrElectionEpoch"')) as Released[]
 
 test.each(RELEASED)('a snapshot of release $release loads, and is written again with the same bytes', (released) => {

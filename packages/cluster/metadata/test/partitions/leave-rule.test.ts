@@ -38,7 +38,10 @@ function subsets(ids: readonly number[]): readonly (readonly number[])[] {
   return Array.from({ length: 2 ** ids.length }, (_, bits) => ids.filter((_id, at) => ((bits >> at) & 1) === 1))
 }
 
-/** Every ISR, leader and ELR of three replicas, with all sets of leaving brokers and three minimums. */
+/**
+ * Yields every ISR, leader and ELR of three replicas, combined with every set of leaving brokers and three `minIsr`
+ * values.
+ */
 function* cases(base: PartitionImage): Iterable<[PartitionImage, { brokers: readonly number[]; minIsr: number }]> {
   for (const isr of subsets([1, 2, 3]))
     for (const leader of isr)
@@ -70,7 +73,8 @@ describe('rule 1', () => {
     const hash = createHash('sha256')
     for (const base of [BASE, { ...BASE, ...unusual, leaderRecovery: 'recovering' as const }])
       for (const [partition, leaving] of cases(base))
-        // The digest has other names for two fields. Logs do not store field names.
+        // The digest was computed with other names for these two fields. Renaming is harmless, because logs do not
+        // store field names.
         hash.update(
           JSON.stringify(leaveByRule1(partition, leaving))
             .replace('staleLeaderEpoch', 'doubtEpoch')
@@ -158,7 +162,7 @@ test.each([1, 2, 7])('a rack leaves range by range with the same result, in part
   const random = new SeededRandom(`rack-${size}`)
   const cluster = new Harness().start(...Array.from({ length: 18 }, (_, at) => at + 1))
   const replicas = (): number[] => [1 + random.below(4), 5 + random.below(9), 14 + random.below(5)]
-  // The rule assumes another minimum than some topics have, which makes exceptions.
+  // Vary `min.insync.replicas`, so that some topics differ from what the rule assumes and need exceptions.
   for (let topic = 0; topic < 6; topic++)
     cluster.topic(`t${topic}`, Array.from({ length: 3 }, replicas), { 'min.insync.replicas': `${1 + (topic % 3)}` })
   const rack = [...cluster.image.brokers.values()].slice(0, 9)

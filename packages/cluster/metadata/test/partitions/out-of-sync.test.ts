@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import type { RegisterBroker } from '../../src/index.ts'
 import { directory, Harness } from '../harness.ts'
 
-/** Broker 1 starts from a backup, and writes a new generation. */
+/** Restarts broker 1 from a backup, and has it write a new directory generation. */
 function restore(cluster: Harness, damaged: RegisterBroker['damaged'] = []): void {
   const generations = (generation: number) => [{ directoryId: directory(1), generation }]
   cluster.ask({ kind: 'reportGenerations', brokerId: 1, brokerEpoch: cluster.epoch(1), generations: generations(50) })
@@ -13,7 +13,10 @@ function restore(cluster: Harness, damaged: RegisterBroker['damaged'] = []): voi
 }
 
 describe('while an older copy leads, a reassignment', () => {
-  /** Broker 2 is stopped, and has the only intact replica. The operator does not wait for it. */
+  /**
+   * Creates a cluster in which the stopped broker 2 has the only intact replica, and the operator has not waited for
+   * it.
+   */
   const suspect = (origin: readonly number[], target: readonly number[]): Harness => {
     const cluster = new Harness({ 'min.insync.replicas': '1' }).start(1, 2, 3, 4)
     cluster.topic('t', [origin])
@@ -67,7 +70,7 @@ describe('an unclean election', () => {
     cluster.register(1, { directories: [directory(1, 1)] })
     cluster.heartbeat(1)
   }
-  /** Broker 1 is out of sync when its disk changes. */
+  /** Creates a cluster in which `change` is applied to broker 1's disk while that broker is out of sync. */
   const changed = (change: (cluster: Harness) => void): Harness => {
     const cluster = new Harness({ 'min.insync.replicas': '1' }).start(1, 2, 3)
     cluster.topic('t', [[3, 1, 2]])

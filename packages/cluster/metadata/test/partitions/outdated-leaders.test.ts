@@ -65,7 +65,7 @@ describe('a leader that lacks acknowledged records', () => {
     const { leaderEpoch } = cluster.partition('t')
     report(cluster, 2)
     expect(report(cluster, 1, { writtenEpoch: leaderEpoch })).toEqual([])
-    // The same is true after another election from outside the ISR.
+    // The report is still ignored after another election from outside the ISR.
     cluster.fence(2)
     cluster.start(2)
     expect(report(cluster, 1, { writtenEpoch: leaderEpoch })).toEqual([])

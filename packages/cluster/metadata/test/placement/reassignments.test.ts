@@ -6,7 +6,7 @@ import { directory, Harness } from '../harness.ts'
 
 const REFUSED = ErrorCode.INVALID_REPLICA_ASSIGNMENT
 
-/** Six brokers, and a partition with replicas on the first ones. */
+/** Creates six brokers and one partition, by default with replicas on the first three. */
 const six = (replicas: readonly number[] = [1, 2, 3], settings: Record<string, string> = {}): Harness => {
   const harness = new Harness({ 'min.insync.replicas': '2' }).start(1, 2, 3, 4, 5, 6)
   harness.topic('t', [replicas], settings)
@@ -370,7 +370,10 @@ describe('a reassignment with random events', () => {
     const run = (steps: readonly (typeof step extends fc.Arbitrary<infer S> ? S : never)[], minIsr: number): void => {
       const cluster = new Harness({ 'min.insync.replicas': String(minIsr) }).start(...brokers)
       cluster.topic('t', [[1, 2, 3]])
-      /** The brokers with all acknowledged records. After every step in which the leader may, it acknowledges another one. */
+      /**
+       * The brokers that have all acknowledged records. The leader acknowledges one more record after every step, if it
+       * can.
+       */
       let holders = new Set([1, 2, 3])
       for (const one of steps) {
         const before = cluster.partition('t')

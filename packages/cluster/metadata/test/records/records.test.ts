@@ -7,8 +7,8 @@ const topicId = 'AAAAAAAAAAAAAAAAAAAABQ'
 const directoryId = 'AAAAAAAAAAAAAAAAAAAABg'
 
 /**
- * The bytes of every kind of record. Existing clusters have them in their logs and snapshots, so after a change here those could not be
- * read any more. For a new version of a record, add its bytes and keep the old ones.
+ * The pinned encoding of every record type. Existing clusters have these bytes in their logs and snapshots, so they
+ * must never change. For a new record version, add its bytes and keep the old ones.
  */
 const PINNED: readonly [MetadataRecord, string][] = [
   [{ name: 'cluster', value: { clusterId: 'Mk' } }, '0100034d6b00'],

@@ -26,7 +26,7 @@ function headOf(cluster: Harness): TierHead | null {
   return cluster.committed.tierHead(cluster.partition('t').topicId, 0)
 }
 
-/** The commit of the next ten records by the current leader. */
+/** Builds the current leader's tier commit for the next ten records. */
 function upload(cluster: Harness, manifest = 'm'): TierCommit {
   const { topicId, leaderEpoch } = cluster.partition('t')
   const { version, endOffset } = headOf(cluster) ?? NO_TIER_HEAD

@@ -22,7 +22,10 @@ const SETTINGS = [
   ['max.message.bytes', '1000'],
 ] as const
 
-/** Each setting is changed on the owner in both APIs, and the cleanup policy also on the schedule. */
+/**
+ * Requests that change each setting of the owning topic through both APIs, and the cleanup policy of its schedule
+ * topic.
+ */
 const REQUESTS = SETTINGS.flatMap(([name, value]) =>
   (name === 'cleanup.policy' ? ['mail', SCHEDULE] : ['mail']).flatMap((topic) => {
     const operations = [{ name, value, operation: value === null ? 'delete' : 'set' }] as const

@@ -15,8 +15,8 @@ export interface GroupOptions {
   readonly random: (n: number) => number
   readonly config?: Partial<RaftConfig>
   /**
-   * Whether a member processes its output later and not after each input, as a node does within a turn. Never by
-   * default.
+   * Whether a member defers processing its output, as a real node does until the end of a turn. By default, output is
+   * processed after each input.
    */
   readonly lazy?: (member: Member) => boolean
   /** Called after every output of a member, which may need a sync, a read or a snapshot. */
@@ -29,7 +29,7 @@ export interface GroupOptions {
 /** The connections between members. */
 export interface Transport {
   send(envelope: Envelope): void
-  /** The connection between two nodes breaks; both ends are notified next. */
+  /** Breaks the connection between two nodes. The group notifies both ends afterwards. */
   fail(a: number, b: number): void
 }
 

@@ -8,7 +8,7 @@ import { voterName } from './voters-codec.ts'
 interface Committed {
   readonly entry: Entry
   readonly term: number
-  /** The term of the leader that committed it. */
+  /** The term of the leader that committed the entry. */
   readonly by: number
 }
 
@@ -24,11 +24,11 @@ interface Seen {
 
 interface Written {
   readonly entry: Entry
-  /** The term of the entry before it. */
+  /** The term of the preceding entry. */
   readonly before: number
 }
 
-/** Larger than the number of terms in any run, to make one number of an index and a term. */
+/** The multiplier for packing an index and a term into one number. It exceeds the number of terms in any run. */
 const TERMS = 2 ** 20
 
 /**
@@ -43,7 +43,7 @@ export class Invariants {
   /** The votes of each term: for each voter, its candidate. */
   readonly #votes = new Map<number, Map<string, VoterId>>()
   readonly #seen = new Map<Member, Seen>()
-  /** The disks of all identities, also those that were replaced. */
+  /** The disks of all voter identities, including identities that were replaced. */
   readonly #disks = new Map<string, LogImage>()
   checks = 0
 
@@ -71,7 +71,10 @@ export class Invariants {
     }
   }
 
-  /** `before` is null if the log begins with the entry, so that the term before it is unknown. */
+  /**
+   * Checks the LogMatching invariant. `before` is the preceding entry's term, or null if the log begins with this
+   * entry.
+   */
   #checkLogMatching(entry: Entry, before: number | null): void {
     const key = entry.index * TERMS + entry.term
     const known = this.#written.get(key)
@@ -86,7 +89,7 @@ export class Invariants {
   /** Called when a message is sent: the state on which it depends must be on disk. */
   sent(member: Member, to: VoterId, message: RaftMessage): void {
     const { disk } = member
-    // The term in a pre-vote and in its reply is not the term of a node.
+    // Pre-votes and their replies carry a hypothetical term, which need not be on disk.
     const promise = message.kind === 'preVote' || message.kind === 'preVoteReply'
     const term = disk.hardState?.term ?? 0
     if (!promise && message.term > term)
@@ -127,13 +130,13 @@ export class Invariants {
     this.#moreUpToDate(member, all)
   }
 
-  /** After a restart the commit index begins at the snapshot. */
+  /** Resets a restarted member's tracked state, because its commit index starts again from the snapshot. */
   restarted(member: Member): void {
     const seen = this.#of(member)
     seen.term = seen.commitIndex = seen.leading = seen.lastIndex = 0
   }
 
-  /** The identity lost its disk, so its terms may begin at 0 again. */
+  /** Records that a member lost its disk, so its term may start from 0 again. */
   forgot(member: Member): void {
     this.#of(member).durableTerm = 0
   }
@@ -157,7 +160,10 @@ export class Invariants {
     if (changes > 1) this.#fail(`${name(member)} has two uncommitted changes of voters`)
   }
 
-  /** Late votes may still elect a leader of an old term. It may lack entries that newer leaders committed, but it cannot commit any. */
+  /**
+   * Checks that a leader has the committed entries. A leader of an old term, elected by late votes, may lack entries
+   * that newer leaders committed, but it cannot commit anything itself.
+   */
   #checkLeaderCompleteness(member: Member, term: number): void {
     for (let index = this.#committed.length; index > (member.memory.snapshot?.index ?? 0); index--) {
       const committed = this.#committed[index - 1] as Committed
@@ -259,7 +265,7 @@ function name(member: Member): string {
   return voterName(member.voter)
 }
 
-/** Messages pass on the entry objects, so most entries are the same object. */
+/** Compares two entries. Messages pass entries by reference, so the identity check usually suffices. */
 function sameEntry(a: Entry, b: Entry): boolean {
   return a === b || (a.kind === b.kind && entryText(a) === entryText(b))
 }

@@ -12,7 +12,7 @@ import { entryText, LogImage, type Snapshot } from './disk.ts'
 
 /** What a member needs from its group. */
 export interface MemberHooks {
-  /** Whether the member processes its output later. */
+  /** Whether the member defers processing its output. */
   lazy(member: Member): boolean
   send(from: Member, to: VoterId, message: RaftMessage): void
   /** Called before the write is applied to `memory`. */

@@ -1,6 +1,6 @@
 import type { VoterId, VotersCodec } from '../index.ts'
 
-/** The model's payloads are ASCII. */
+/** Encodes a string as a payload. The model's payloads are always ASCII. */
 export function bytes(value: string): Uint8Array {
   const payload = new Uint8Array(value.length)
   for (let at = 0; at < value.length; at++) payload[at] = value.charCodeAt(at)
@@ -11,7 +11,10 @@ export function text(payload: Uint8Array): string {
   return String.fromCharCode(...payload)
 }
 
-/** `2` is node 2 with its first disk, `2b` the same node after it lost that disk: another voter. */
+/**
+ * Formats a voter: `2` is node 2 with its first disk, and `2b` is the same node with a new disk, which is a different
+ * voter.
+ */
 export function voterName(voter: VoterId): string {
   return voter.directoryId === 'a' ? String(voter.id) : `${voter.id}${voter.directoryId}`
 }

@@ -9,7 +9,10 @@ export interface ModelRecord {
 export interface Content {
   readonly logStart: number
   readonly endOffset: number
-  /** The records from `logStart` to `endOffset`. Later contents share the array until a truncation, so more may follow. */
+  /**
+   * The records from `logStart` on. Later versions share this array until a truncation, so it may extend past
+   * `endOffset`.
+   */
   readonly records: ModelRecord[]
   readonly epochs: readonly { readonly epoch: number; readonly start: number }[]
 }
@@ -20,8 +23,8 @@ function emptyAt(offset: number): Content {
 }
 
 /**
- * A log that knows what a power failure would leave of it: it keeps the content of the last sync and every change since then, in order. Contents are
- * immutable, so keeping one costs a reference.
+ * A log that can simulate a power failure. It keeps its content as of the last sync and after every later change.
+ * Contents are immutable, so keeping one needs no copy.
  */
 export class ModelLog implements EpochHistory {
   generation = 0
@@ -50,7 +53,7 @@ export class ModelLog implements EpochHistory {
     return this.synced.endOffset
   }
 
-  /** The content, with which another log can be created. */
+  /** The current content, from which another log can be created. */
   get snapshot(): Content {
     return this.content
   }
@@ -63,7 +66,7 @@ export class ModelLog implements EpochHistory {
     return recordAt(this.content, offset)
   }
 
-  /** The record that is certainly there after a power failure. */
+  /** Returns the record at `offset` if it is synced, and so would survive a power failure. */
   syncedRecord(offset: number): ModelRecord | undefined {
     return recordAt(this.synced, offset)
   }
@@ -139,7 +142,10 @@ export class ModelLog implements EpochHistory {
     }
   }
 
-  /** The log that the next process opens: everything after a crash of the process; after a power failure the synced content and `kept` later changes. */
+  /**
+   * Returns the log as a restarted process would find it. By default everything survives, as after a process crash.
+   * Pass `kept` to simulate a power failure that keeps only that many unsynced changes.
+   */
   reopen(kept: number = Infinity): ModelLog {
     if (kept >= this.unsynced.length) return new ModelLog(this.content)
     return new ModelLog(kept <= 0 ? this.synced : this.unsynced[kept - 1])

@@ -31,7 +31,7 @@ export interface NodeEvents {
   alter(alter: AlterPartition): void
   truncated(to: number, how: 'truncate' | 'restart'): void
   quarantined(reason: string): void
-  /** The replica reported to the controller that its leader does not have acknowledged records. */
+  /** Called when the replica reports to the controller that its leader lacks acknowledged records. */
   missingAtLeader(records: MissingRecords): void
   failedWaiters(epoch: number): void
   /** Called after every step, when its output has been applied. */

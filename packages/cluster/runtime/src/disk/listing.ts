@@ -4,16 +4,23 @@ import { Worker } from 'node:worker_threads'
 import type { DirEntry, Done } from '@millrace/base'
 import { ioError } from '../io-error.ts'
 
-/** Concurrent `stat` calls of one listing. Each may block a thread of the pool, which all disks share. */
+/**
+ * The maximum number of concurrent `stat` calls per listing. Each can block a thread of the pool, which all disks
+ * share.
+ */
 const MAX_CONCURRENT_STATS = 4
-/** A `stat` costs several times as much through the pool as in a loop. From this many on, that pays for the start of a thread. */
+/**
+ * The number of entries from which a listing starts a worker thread. A `stat` through the thread pool costs several
+ * times as much as one in a synchronous loop.
+ */
 const THREAD_ENTRIES = 4096
 
 /** The size that the thread reports for a directory. */
 const DIRECTORY = -1
 /**
- * Sends the size and the time of each entry, often enough that a slow disk does not seem to hang. It is a string, so that it is part of every
- * bundle. Node runs it as a module or as a script, depending on the options of the process.
+ * The worker thread's program. It reports each entry's size and time, often enough that a slow disk does not appear to
+ * hang. It is a string so that every bundle includes it. Node runs it as a module or a script, depending on the process
+ * options.
  */
 const THREAD_PROGRAM = `
 const { statSync } = process.getBuiltinModule('node:fs')
@@ -33,7 +40,10 @@ for (const name of workerData.names.split('/')) {
 send()
 `
 
-/** A thread takes about 10 MB, so only a few run at a time. Other listings use the pool: they must not wait for a disk that may hang. */
+/**
+ * The number of worker threads that may still be started, limited because each takes about 10 MB. Further listings use
+ * the pool instead of queuing behind a disk that may hang.
+ */
 let freeThreads = 4
 
 /** One call of `Disk.list`: reads sizes and times of all entries, in the order of their names. Entries that are deleted meanwhile are omitted. */
@@ -42,7 +52,7 @@ export class Listing {
   private readonly done: Done<readonly DirEntry[]>
   private readonly progressed: (() => void) | undefined
   private names: readonly string[] = []
-  /** One for each name that was requested. */
+  /** One result slot for each name whose `stat` has been started. */
   private readonly entries: (DirEntry | null)[] = []
   private inFlight = 0
   private failed: unknown = null
@@ -62,7 +72,10 @@ export class Listing {
     })
   }
 
-  /** The thread is only a shortcut. However it ends, the pool continues after its last result, and reports the errors of the disk. */
+  /**
+   * Reads the entries in a worker thread, as an optimization. However the thread ends, the pool resumes after its last
+   * result and reports any disk errors.
+   */
   private statInThread(): void {
     const { path, names, entries } = this
     let thread: Worker
@@ -80,7 +93,7 @@ export class Listing {
       this.progressed?.()
     })
     thread.on('error', () => undefined)
-    // Node delivers all messages before this event.
+    // Node delivers all of the thread's messages before its exit event.
     thread.on('exit', () => {
       freeThreads++
       this.statInPool()

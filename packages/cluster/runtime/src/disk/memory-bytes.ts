@@ -66,7 +66,7 @@ export class MemoryBytes {
     return counted
   }
 
-  /** The file was deleted, so its content no longer counts as used space. */
+  /** True once the file has been deleted, so that its content no longer counts as used space. */
   released = false
 
   private pageFor(index: number, needed: number): Uint8Array {

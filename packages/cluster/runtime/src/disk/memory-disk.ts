@@ -10,7 +10,7 @@ export interface MemoryDiskOptions {
   readonly clock: Clock
   /** The size of the disk. Appends past it fail with ENOSPC. */
   readonly quotaBytes?: number
-  /** When calls complete; by default in the next turn of the event loop. */
+  /** Schedules the completion of calls. By default they complete in the next event loop turn. */
   readonly turns?: Turns
 }
 

@@ -25,7 +25,10 @@ function noFile(path: string): IoError {
   return new IoError('EIO', path, 'not a regular file')
 }
 
-/** Whether opening a file for reading failed only because write access was requested, too. Its syncs then fail. */
+/**
+ * Whether a read-mode open failed only because it also requested write access. The file can then be opened read-only,
+ * but cannot be synced.
+ */
 function isReadOnly(error: NodeJS.ErrnoException | null, mode: OpenMode, flags: number): boolean {
   return mode === 'read' && flags !== O_RDONLY && ['EPERM', 'EACCES', 'EROFS', 'EBUSY'].includes(error?.code ?? '')
 }
@@ -79,7 +82,10 @@ export class NodeDisk implements Disk {
     }
   }
 
-  /** A file that is opened for reading can be synced, too. */
+  /**
+   * Returns the open flags for a mode. Files opened for reading must support sync, which needs write access on some
+   * systems.
+   */
   private flags(mode: OpenMode): number {
     if (mode === 'read' && this.system.syncNeedsWriteAccess) return O_RDWR
     return mode === 'overwrite' && !this.system.syncsOnWrite ? FLAGS.append : FLAGS[mode]

@@ -17,7 +17,7 @@ export class NodeFile implements File {
   private readonly calls: FileCalls
   private readonly system: System
   private length: number
-  /** After a failure that leaves the state of the file on disk unknown every later write fails with this error. */
+  /** The error that fails all later writes, set after a failure that leaves the file's state on disk unknown. */
   private poison: IoError | null = null
   private inFlight = 0
   private closing: Done<void> | null = null
@@ -115,7 +115,8 @@ export class NodeFile implements File {
     if (rejection !== null) return void setImmediate(() => done(rejection))
     this.inFlight++
     this.calls.fdatasync(this.fd, (error) => {
-      // After a failed sync the kernel marks the pages as clean, so a later sync would succeed although they are not on disk.
+      // Make the failure permanent. After a failed sync the kernel marks the pages as clean, so a later sync would
+      // succeed although they are not on disk.
       if (error !== null) this.poison ??= ioError(this.path, error)
       this.ended()
       done(this.poison)
@@ -134,7 +135,7 @@ export class NodeFile implements File {
     try {
       this.calls.closeSync(this.fd)
     } catch {
-      // The descriptor is free even so, and nothing was left to write.
+      // Ignore the error: the descriptor is released anyway, and nothing was left to write.
     }
   }
 
@@ -156,7 +157,7 @@ export class NodeFile implements File {
     if (this.poison !== null) throw this.poison
   }
 
-  /** Continues after a short write: if there is a reason for it, the next call returns the error. */
+  /** Writes all parts, continuing after a short write. If an error caused the short write, the next call reports it. */
   private writeAll(parts: readonly Uint8Array[], total: number): void {
     let written = this.calls.writevSync(this.fd, parts, this.length)
     while (written < total) {
@@ -204,7 +205,7 @@ export class NodeFile implements File {
     if (this.closing !== null && this.inFlight === 0) this.release()
   }
 
-  /** Called only when no other call uses the descriptor: the system may reuse its number at once. */
+  /** Closes the descriptor. No other call may still be using it, because the system can reuse its number at once. */
   private release(): void {
     const done = this.closing as Done<void>
     this.calls.close(this.fd, (error) => done(error === null || error === undefined ? null : ioError(this.path, error)))

@@ -5,12 +5,15 @@ import { ioError } from '../io-error.ts'
 import type { System } from '../system.ts'
 import type { FileCalls } from './file-calls.ts'
 
-/** The backoff between retries of a rename that an open file prevents. A virus scanner, or a close on another thread, finishes within it. */
+/**
+ * The delays between retries of a rename that is blocked by an open file. They give a virus scanner, or another thread,
+ * enough time to close the file.
+ */
 const PAUSES_MS = [5, 20, 100, 400, 1_000]
-/** The same for a synchronous rename, which blocks the event loop. */
+/** The retry delays for a synchronous rename. They are short, because waiting blocks the event loop. */
 const SHORT_PAUSES_MS = [1, 5, 25]
 
-/** Renames files and directories, and syncs their names. */
+/** Renames files and directories, and syncs directories to make the new names durable. */
 export class Renamer {
   private readonly calls: FileCalls
   private readonly system: System
@@ -35,7 +38,8 @@ export class Renamer {
     } catch (cause) {
       const error = this.toIoError(from, to, cause as NodeJS.ErrnoException)
       const pauseMs = SHORT_PAUSES_MS[attempt]
-      // The files in a directory are closed in later turns, so waiting would not help.
+      // Do not retry for a directory: its files are closed only in later event loop turns, so a blocking wait cannot
+      // help.
       if (error.code !== 'EBUSY' || pauseMs === undefined || isDirectory(from)) throw error
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pauseMs)
       this.renameNow(from, to, attempt + 1)
@@ -47,14 +51,17 @@ export class Renamer {
     const ended = (error: NodeJS.ErrnoException | null): void =>
       done(error === null || system.noDirectorySync.includes(error.code ?? '') ? null : ioError(dir, error))
     calls.open(dir, system.syncNeedsWriteAccess ? constants.O_RDWR : constants.O_RDONLY, 0o644, (error, fd) => {
-      // A permission error is unrelated to the file system.
+      // EPERM from `open` is a real permission error. It does not mean that directory syncs are unsupported.
       if (error?.code === 'EPERM') done(ioError(dir, error))
       else if (error !== null) ended(error)
       else calls.fsync(fd, (failed) => ended(this.closeSynced(fd, failed)))
     })
   }
 
-  /** The disk has just responded and nothing is left to write, so this needs no thread. Returns the first error. */
+  /**
+   * Closes a descriptor after its sync, and returns the sync error or else the close error. A blocking close is safe,
+   * because the disk has just responded and nothing is left to write.
+   */
   private closeSynced(fd: number, syncError: NodeJS.ErrnoException | null): NodeJS.ErrnoException | null {
     try {
       this.calls.closeSync(fd)
@@ -64,7 +71,10 @@ export class Renamer {
     }
   }
 
-  /** Windows has one error for a file that is open, a directory that exists, and a missing permission. */
+  /**
+   * Converts a rename error to an `IoError`. Windows reports EPERM for three different causes: an open file, an
+   * existing directory, and a missing permission.
+   */
   private toIoError(from: string, to: string, cause: NodeJS.ErrnoException): IoError {
     if (!this.system.openFilesBlockRenames || cause.code !== 'EPERM') return ioError(from, cause)
     return new IoError(isDirectory(to) ? 'EEXIST' : 'EBUSY', from, cause.message, cause)

@@ -1,7 +1,7 @@
 import type { ByteHandler, ByteStream, ByteStreams, PeerHandler, Peers } from '@millrace/base'
 import type { CallbackGate, Lifecycle } from './lifecycle.ts'
 
-/** The connections of clients. They are closed when the process exits. */
+/** Wraps client connections so that they are closed when the simulated process exits. */
 export function killableStreams(inner: ByteStreams, gate: CallbackGate, lifecycle: Lifecycle): ByteStreams {
   const open = new Set<ByteStream>()
   lifecycle.atEnd(() => {
@@ -46,7 +46,7 @@ class AcceptedHandler implements ByteHandler {
   }
 
   data(chunk: Uint8Array): void {
-    // A chunk is valid only during the call.
+    // Copy the chunk if its delivery is delayed, because it is valid only during this call.
     const bytes = this.gate.isOpen ? chunk : new Uint8Array(chunk)
     this.gate.run(() => this.handler?.data(bytes))()
   }
@@ -60,7 +60,7 @@ class AcceptedHandler implements ByteHandler {
   }
 }
 
-/** The stream as the process sees it: its callbacks enter the process like all others. */
+/** Wraps a stream so that its callbacks pass through the gate, like every other callback of the process. */
 function gateStream(stream: ByteStream, gate: CallbackGate): ByteStream {
   return {
     remote: stream.remote,
@@ -74,7 +74,7 @@ function gateStream(stream: ByteStream, gate: CallbackGate): ByteStream {
   }
 }
 
-/** The connections to other nodes. */
+/** Wraps the connections to other nodes so that their callbacks pass through the gate. */
 export function killablePeers(inner: Peers, gate: CallbackGate): Peers {
   const inside = (handler: PeerHandler): PeerHandler => ({
     opened: (hello) => gate.run(() => handler.opened(hello))(),

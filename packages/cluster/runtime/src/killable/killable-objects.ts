@@ -3,7 +3,10 @@ import type { CallbackGate, Lifecycle } from './lifecycle.ts'
 
 type Enter = (callback: () => void) => void
 
-/** Object stores that close when the process exits. A call can be cancelled while its callback waits at the gate. */
+/**
+ * Wraps object stores so that they close when the process exits. A call can still be cancelled while its callback is
+ * queued.
+ */
 export function killableObjects(open: OpenObjectStore, gate: CallbackGate, lifecycle: Lifecycle): OpenObjectStore {
   return (url) => {
     const store = gatedStore(open(url), gate)

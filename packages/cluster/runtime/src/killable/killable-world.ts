@@ -16,15 +16,15 @@ export interface KillableWorld {
   resume(): void
 }
 
-/** The paths to a node that can add latency. */
+/** The event paths into a node on which a test can inject latency. */
 export interface LatencyPaths {
   readonly network: LatencyPath
   readonly disk: LatencyPath
 }
 
 /**
- * Wraps everything through which a node is called, so that a killed or paused node does nothing. Connections between nodes are broken by their
- * own network.
+ * Wraps every source of callbacks, so that a killed or paused node runs no code. Breaking its connections to other
+ * nodes is left to the network.
  */
 export function killableWorld(
   inner: World,

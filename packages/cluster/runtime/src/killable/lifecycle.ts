@@ -4,7 +4,7 @@ import type { Done } from '@millrace/base'
 // Captured when the module is loaded: test runners can replace the global clocks by fake ones, which would stop the nodes.
 const steadyNow = performance.now.bind(performance)
 
-/** Unwinds the stack of a node that exits by itself, up to the callback through which its process was entered. */
+/** Thrown when a node exits on its own, to unwind its stack up to the outermost callback. */
 export class ProcessExit extends Error {
   override readonly name = 'ProcessExit'
 }
@@ -29,7 +29,7 @@ export class Lifecycle {
     return !this.alive
   }
 
-  /** Whether callbacks are queued. */
+  /** Whether new callbacks must be queued instead of run. */
   get holds(): boolean {
     return this.alive && (this.paused || this.held.length > 0)
   }
@@ -55,13 +55,16 @@ export class Lifecycle {
     setImmediate(this.catchUp)
   }
 
-  /** Runs `callback` now, or when the process resumes. It also runs after the exit, so it must check `hasExited`. */
+  /**
+   * Runs `callback` now, or when the process resumes. The callback runs even if the process has exited, so it must
+   * check `hasExited`.
+   */
   enter(callback: () => void): void {
     if (this.holds) this.held.push(callback)
     else runUntilExit(callback)
   }
 
-  /** A callback that does nothing after the exit. */
+  /** Wraps a callback so that it does nothing once the process has exited. */
   run(callback: () => void): () => void {
     const unlessExited = (): void => {
       if (this.alive) callback()
@@ -80,7 +83,7 @@ export class Lifecycle {
   }
 }
 
-/** The path on which events of one kind, such as network events, reach a process. It can add latency, and keeps their order. */
+/** Delivers events of one kind, such as network events, to a process in order and with optional latency. */
 export class LatencyPath {
   private delayMs = 0
   private inFlight: { readonly dueMs: number; readonly run: () => void }[] = []
@@ -90,7 +93,7 @@ export class LatencyPath {
     return this.delayMs === 0 && this.inFlight.length === 0
   }
 
-  /** Sets the latency. Events in flight also arrive within it. */
+  /** Sets the latency. Events already in flight arrive at most `delayMs` from now. */
   slow(delayMs: number): void {
     this.delayMs = delayMs
     const latestMs = steadyNow() + delayMs
@@ -125,7 +128,7 @@ export class LatencyPath {
   }
 }
 
-/** Where callbacks enter a process, after a {@link LatencyPath}. */
+/** The entry point for callbacks into a process. They pass through a {@link LatencyPath} first. */
 export class CallbackGate {
   private readonly path: LatencyPath
   private readonly lifecycle: Lifecycle

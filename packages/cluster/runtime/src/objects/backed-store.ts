@@ -13,7 +13,10 @@ import type {
 } from '@millrace/base'
 import { closedError, ioError } from '../io-error.ts'
 
-/** Where the objects of a store are. Keys are valid, and `signal` is aborted when the call is cancelled or has ended. */
+/**
+ * The storage behind an object store. It receives only valid keys. `signal` is aborted when the call is cancelled or
+ * has ended.
+ */
 export interface ObjectBackend {
   write(key: string, content: ObjectContent, signal: AbortSignal): Promise<void>
   read(key: string, range: ByteRange | null, signal: AbortSignal): Promise<Uint8Array>
@@ -23,12 +26,12 @@ export interface ObjectBackend {
   close?(): void
 }
 
-/** The entries in a page of a listing, as in S3. */
+/** The maximum number of entries in one page of a listing, as in S3. */
 export const PAGE_ENTRIES = 1000
 
 /**
- * The rules that all stores share: valid keys, cancellation, and callbacks. Callbacks and sources run outside of promises, so that an
- * error that they throw is an uncaught exception.
+ * Adds the behavior common to all object stores to a backend: key validation, cancellation and callbacks. Callbacks and
+ * upload sources run outside promises, so that their errors become uncaught exceptions.
  */
 export class BackedStore implements ObjectStore {
   readonly url: string
@@ -50,7 +53,7 @@ export class BackedStore implements ObjectStore {
   }
 
   get(key: string, range: ByteRange | null, done: ObjectDone<Uint8Array>): ObjectCall {
-    // HTTP has no empty range.
+    // HTTP cannot request an empty range, so skip the backend.
     if (range?.bytes === 0) return this.call(key, done, async () => new Uint8Array())
     return this.call(key, done, (signal) => this.backend.read(validKey(key), range && validRange(range), signal))
   }
@@ -97,12 +100,15 @@ export class BackedStore implements ObjectStore {
   }
 }
 
-/** Whether a key names the same object everywhere. File systems and HTTP servers resolve dots, and Windows has other separators. */
+/**
+ * Whether a key is safe on every backend. File systems and HTTP servers resolve `.` and `..`, and Windows has
+ * additional path separators.
+ */
 export function isValidKey(key: string): boolean {
   return key.split('/').every((name) => !/^\.{0,2}$|[\\:\p{Cc}]/u.test(name))
 }
 
-/** The page with the first of these sorted entries. A key that ends with a slash is a prefix. */
+/** Builds a page from the first `limit` of the sorted entries. A key that ends with a slash is a common prefix. */
 export function buildPage(entries: readonly ObjectEntry[], limit: number): ObjectPage {
   const page = entries.slice(0, limit)
   return {
@@ -112,12 +118,15 @@ export function buildPage(entries: readonly ObjectEntry[], limit: number): Objec
   }
 }
 
-/** The error for a range that an object does not have. */
+/** The error for a read past the end of an object. */
 export function beyondEnd(path: string, { at, bytes }: ByteRange): IoError {
   return new IoError('EIO', path, `the object ends before byte ${at + bytes}`)
 }
 
-/** Callers take EIO for a damaged object, but a network file system also reports a timeout with it. */
+/**
+ * Converts a backend failure to an `IoError`. An EIO from a system call becomes EAGAIN, because a network file system
+ * uses EIO for timeouts too, and callers would treat the object as damaged.
+ */
 function storeError(path: string, cause: unknown): IoError {
   const error = ioError(path, cause)
   if (error === cause || error.code === 'ENOENT' || error.code === 'EACCES') return error
@@ -135,7 +144,10 @@ function validPrefix(prefix: string): string {
   throw new Error(`${JSON.stringify(prefix)} is not a valid folder`)
 }
 
-/** Other programs can write keys that every call would refuse, so a sweep could never get past them. */
+/**
+ * Removes invalid keys, which other programs may have written, from a listing. Every call on such a key fails, so a
+ * sweep would get stuck on it.
+ */
 function validEntries({ objects, commonPrefixes, cursor }: ObjectPage): ObjectPage {
   return {
     objects: objects.filter(({ key }) => isValidKey(key)),

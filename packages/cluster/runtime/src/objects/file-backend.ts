@@ -12,16 +12,22 @@ import type { ObjectBackend } from './backed-store.ts'
 
 /** An empty directory in the root. It distinguishes the store from the bare mount point that remains after an unmount. */
 const MARKER = '.millrace'
-/** The file of an unfinished upload, with the time at which it began. */
+/** Matches the temporary file of an unfinished upload, and captures the upload's start time. */
 const TEMPORARY = /^\.upload-(\d+)-[\da-f-]{36}$/
-/** What an NFS client leaves of a removed file while it is open. */
+/** Matches the placeholder that an NFS client creates when an open file is deleted. */
 const NFS_REMNANT = /^\.nfs[\da-f]+$/
-/** Syncing as the file grows keeps the last sync within the caller's deadline. */
+/**
+ * The number of bytes between syncs of an upload. Regular syncs keep the final one short enough for the caller's
+ * deadline.
+ */
 const SYNC_BYTES = 32 * 2 ** 20
 const READ_BYTES = 64 * 2 ** 20
 const CREATE_ATTEMPTS = 20
 
-/** Limits how many threads of libuv's pool some calls may block. A call that hangs keeps its thread, even if it was cancelled. */
+/**
+ * Limits how many libuv pool threads a set of calls may occupy. A hung call keeps its thread even after it is
+ * cancelled.
+ */
 class ThreadLimiter {
   private free: number
   private readonly waiting = new Set<() => void>()
@@ -58,13 +64,19 @@ class ThreadLimiter {
   }
 }
 
-/** Shared by all stores of the process, so that a network file system that hangs leaves threads for the logs. Node's default pool has four. */
+/**
+ * All stores in the process share this limit, so that a hung network file system cannot take the threads that partition
+ * logs need. Node's default pool has four threads.
+ */
 const threads = new ThreadLimiter(Number(process.env['UV_THREADPOOL_SIZE']) >= 16 ? 4 : 2)
 const names = new Renamer(fs, currentSystem())
 const rename = (from: string, to: string): Promise<void> => awaitChange((done) => names.rename(from, to, done))
 const syncDir = (path: string): Promise<void> => awaitChange((done) => names.sync(path, done))
 
-/** Objects as files below a directory, which several processes may share. Like a bucket, the directory must exist. */
+/**
+ * Stores objects as files under a directory, which several processes may share. Like a bucket, the directory must
+ * already exist.
+ */
 export class FileBackend implements ObjectBackend {
   private readonly root: string
   private readonly pageEntries: number
@@ -122,7 +134,9 @@ export class FileBackend implements ObjectBackend {
     }
   }
 
-  /** What `work` finds, or does not find, counts only if the store is there before and after it. */
+  /**
+   * Runs `work`, and checks before and after that the store is still mounted. Otherwise its result cannot be trusted.
+   */
   private inRoot<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
     return threads.run(async () => {
       await this.checkRoot()
@@ -143,7 +157,10 @@ export class FileBackend implements ObjectBackend {
       throw new IoError('EOTHER', this.root, `there is no directory ${this.root}; create or mount it`)
   }
 
-  /** Creates the file and its directories, but never the root. A removal may take an empty directory away until the file is in it. */
+  /**
+   * Creates the file and its parent directories, but never the root. It retries, because a concurrent delete can remove
+   * a parent while it is still empty.
+   */
   private async create(key: string, temporary: string): Promise<FileHandle> {
     for (let attempt = 1; ; attempt++) {
       await this.checkRoot()
@@ -157,7 +174,10 @@ export class FileBackend implements ObjectBackend {
     }
   }
 
-  /** Syncs every directory, because another writer may have created one and not synced it yet. */
+  /**
+   * Renames an upload to its final name and syncs all parent directories. Another writer may have created one of them
+   * without syncing it yet.
+   */
   private async publish(key: string, temporary: string): Promise<void> {
     await rename(temporary, join(this.root, key))
     for (const directory of [...this.parentDirectories(key), this.root]) await syncDir(directory)
@@ -170,7 +190,7 @@ export class FileBackend implements ObjectBackend {
     try {
       for (const directory of this.parentDirectories(key)) await fs.promises.rmdir(directory)
     } catch {
-      // The directory is in use, or is gone. Listings omit an empty one.
+      // The directory is in use or already gone. Leaving it is harmless, because listings omit empty directories.
     }
   }
 
@@ -194,13 +214,19 @@ export class FileBackend implements ObjectBackend {
     }
   }
 
-  /** Null for a directory without objects. A file that was just removed stays listed, because the listing may lack its replacement. */
+  /**
+   * Returns the size of a listed entry, or null for a directory without objects. A file that was just deleted stays
+   * listed with size 0, because the listing may have missed the file that replaced it.
+   */
   private async readSize(key: string, signal: AbortSignal): Promise<number | null> {
     if (key.endsWith('/')) return (await this.entries({ prefix: key }, signal).next()).done === true ? null : 0
     return (await unlessMissing(fs.promises.stat(join(this.root, key))))?.size ?? 0
   }
 
-  /** Directories get a slash, which sorts them like the keys in them. */
+  /**
+   * Returns the sorted names in a directory. Subdirectories get a trailing slash, so that they sort like the keys
+   * inside them.
+   */
   private async listNames(prefix: string): Promise<string[]> {
     const found = await unlessMissing(fs.promises.readdir(join(this.root, prefix), { withFileTypes: true }))
     return (found ?? [])
@@ -210,7 +236,10 @@ export class FileBackend implements ObjectBackend {
   }
 }
 
-/** Rejects with the error of the system call, because a store has other error codes than a disk. */
+/**
+ * Awaits a disk operation. Rejects with the underlying system error, because object stores and disks use different
+ * error codes.
+ */
 function awaitChange(change: (done: Done<void>) => void): Promise<void> {
   return new Promise((resolve, reject) => change((error) => (error === null ? resolve() : reject(error.cause))))
 }

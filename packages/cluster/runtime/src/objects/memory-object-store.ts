@@ -31,7 +31,7 @@ function memoryBackend(objects: Map<string, Uint8Array>, pageEntries: number): O
   }
 }
 
-/** A copy of an object in memory or of a part of it, or the error that a store reports. */
+/** Returns a copy of an in-memory object or of a range of it, or else the error that a store would report. */
 export function readObject(
   objects: ReadonlyMap<string, Uint8Array>,
   key: string,

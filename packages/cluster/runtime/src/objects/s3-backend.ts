@@ -17,7 +17,8 @@ export class S3Backend implements ObjectBackend {
   constructor(location: S3Location, load: Load = () => import('@millrace/s3')) {
     this.location = location
     this.load = load
-    // Loading blocks the event loop, which does the least harm at startup. The first call reports a failure.
+    // Load the SDK at startup, when blocking the event loop does the least harm. If loading fails, the first call
+    // reports it.
     load().catch(() => undefined)
   }
 
@@ -62,7 +63,7 @@ export class S3Backend implements ObjectBackend {
       if (error instanceof IoError) throw error
       const reason = s3.describeError(error)
       const advice = ADVICE.find(([pattern]) => pattern.test(reason))?.[1]
-      // The SDK's error is not the cause, because it refers to the signed request, and causes are logged.
+      // Do not attach the SDK's error as the cause: it references the signed request, and causes are logged.
       throw new IoError(s3.toIoCode(error), `${url}/${key}`, advice === undefined ? reason : `${reason}; ${advice}`)
     }
   }

@@ -1,15 +1,15 @@
-// Messages repeat no value of an invalid URL, because it may be a secret.
+// Error messages never quote values from an invalid URL, because they may be secrets.
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { MillraceError, nearestName } from '@millrace/base'
 import { isValidKey } from './backed-store.ts'
 
-/** What an `s3://` URL names. */
+/** A parsed `s3://` URL. */
 export interface S3Location {
-  /** Without the parameters. */
+  /** The URL without its query parameters. */
   readonly url: string
   readonly bucket: string
-  /** Empty, or with a trailing slash. */
+  /** The key prefix. It is empty or ends with a slash. */
   readonly prefix: string
   readonly client: {
     readonly endpoint?: string
@@ -43,7 +43,7 @@ export function s3Location(text: string, environment: Environment): S3Location {
   }
 }
 
-/** The directory of a `file://` URL. On Windows it has a drive or a server. */
+/** Returns the directory of a `file://` URL. On Windows, the URL includes a drive or a server name. */
 export function parseFileUrl(text: string): string {
   if (!text.startsWith('file://')) throw invalid('has an unknown scheme', FORMS)
   if (/[?#]/.test(text))
@@ -72,7 +72,8 @@ function parseParameters(query: string): URLSearchParams {
 
 function clientConfig(parameters: URLSearchParams, environment: Environment): S3Location['client'] {
   const endpoint = parameters.get('endpoint') ?? endpointFromEnv(environment)
-  // Most compatible services have no regions, but a signature needs one. For AWS, the SDK also reads the profile.
+  // Most S3-compatible services have no regions, but request signing needs one. AWS gets no fallback, so that the SDK
+  // can read the region from the profile.
   const fallback = endpoint && 'us-east-1'
   const region =
     parameters.get('region') ?? (environment['AWS_REGION'] || environment['AWS_DEFAULT_REGION'] || fallback)
@@ -99,7 +100,10 @@ function clientConfig(parameters: URLSearchParams, environment: Environment): S3
   }
 }
 
-/** The SDK reads these too, but would not get the defaults for compatible services. */
+/**
+ * Returns the endpoint set in the environment. The SDK reads these variables too, but we need the value to apply our
+ * defaults for S3-compatible services.
+ */
 function endpointFromEnv(environment: Environment): string | undefined {
   if (environment['AWS_IGNORE_CONFIGURED_ENDPOINT_URLS'] === 'true') return undefined
   return environment['AWS_ENDPOINT_URL_S3'] || environment['AWS_ENDPOINT_URL']

@@ -6,7 +6,7 @@ import { FrameQueue } from './frame-queue.ts'
 import { arrivingStream, takeMessages } from './http2-streams.ts'
 import { runCallback } from './run-callback.ts'
 
-/** A stream without a hello is closed after this time. */
+/** A stream is closed if the peer sends no hello within this time. */
 const HELLO_TIMEOUT_MS = 5000
 
 /** The accepting node's end of a stream. */
@@ -20,7 +20,7 @@ export class AcceptedStream implements PeerStream {
   private readonly timeout: NodeJS.Timeout
   private handler: PeerHandler | null = null
   private isEnded = false
-  /** Frames sent while `accept` runs. They are sent after the hello. */
+  /** Frames passed to `send` while `accept` is running. They are held back until the hello has been sent. */
   private early: Uint8Array[] | null = []
   private earlyBytes = 0
 
@@ -88,7 +88,10 @@ export class AcceptedStream implements PeerStream {
     this.earlyBytes = 0
   }
 
-  /** The input of a stream also ends when the connection breaks. Whether it broke is known only after the connection's other events. */
+  /**
+   * Handles the end of the stream's input, which may be a clean close or a broken connection. The two can be told apart
+   * only after the connection's other events have fired.
+   */
   private halfClosed(): void {
     if (this.call.cancelled) this.closed('broken', 'the connection to the peer broke')
     else this.closed('remote', 'the peer closed the stream')
@@ -101,7 +104,10 @@ export class AcceptedStream implements PeerStream {
     if (handler !== null) setImmediate(() => handler.closed(why, detail))
   }
 
-  /** Closes this side after everything sent before. grpc-js takes the status of a stream from an `error` event, also if the status is OK. */
+  /**
+   * Closes this side once all queued frames are sent. grpc-js takes a stream's status from an `error` event, even if
+   * the status is OK.
+   */
   private end(code: status, details: string): void {
     if (this.isEnded) return
     this.isEnded = true

@@ -9,7 +9,7 @@ export interface DirectLink {
   readonly opener: string
   /** The node that listens at the address now. */
   acceptor(): { readonly node: string; readonly accept: AcceptPeer } | undefined
-  /** How the link to this node is interrupted, if it is. */
+  /** Returns how the link to `other` is interrupted, or undefined if it works. */
   cut(other: string): 'broken' | 'silent' | undefined
   /** Whether this node is paused, so that nothing can be delivered to it. */
   paused(receiver: string): boolean
@@ -75,7 +75,7 @@ export class DirectConnection implements EndTurns {
     if (this.link.cut(acceptor) === 'silent' || this.link.paused(isForAcceptor ? acceptor : this.link.opener)) return
     const to = isForAcceptor ? this.far : this.near
     for (const frame of from.take()) {
-      // Frames after a rejected hello are lost.
+      // If the hello was rejected, drop the frames that follow it.
       if (to.closed) break
       if (to === this.far && to.handler === null) this.handleHello(frame)
       else to.receive(frame)

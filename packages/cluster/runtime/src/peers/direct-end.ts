@@ -11,9 +11,9 @@ export interface Ending {
   readonly detail: string
 }
 
-/** What an end needs from its connection. */
+/** The connection methods that a stream end calls. */
 export interface EndTurns {
-  /** Delivers the queued frames of this end to the other one. */
+  /** Delivers the frames queued at `end` to the opposite end. */
   move(end: DirectEnd): void
   later(task: () => void): void
 }
@@ -22,9 +22,11 @@ export interface EndTurns {
 export class DirectEnd implements PeerStream {
   handler: PeerHandler | null = null
   queuedBytes = 0
-  /** Set when this end was closed: delivered to the other end after the queued frames. */
+  /** The close reason, set when this end closes. The opposite end receives it after the queued frames. */
   closeNotice: Ending | null = null
-  /** No frames are accepted any more, and `closed` of the handler is scheduled or was called. */
+  /**
+   * Whether this end is closed: it accepts no more frames, and the handler's `closed` callback is scheduled or has run.
+   */
   closed = false
   private readonly turns: EndTurns
   private queued: Uint8Array[] = []
@@ -69,7 +71,7 @@ export class DirectEnd implements PeerStream {
     })
   }
 
-  /** For the accepting end: sends its hello, before the frames that it sent while it accepted. */
+  /** Sends the accepting end's hello, ahead of any frames that were queued during `accept`. */
   sendHello(hello: Uint8Array): void {
     this.greeted = true
     if (this.closed) return
@@ -78,7 +80,7 @@ export class DirectEnd implements PeerStream {
     this.schedule()
   }
 
-  /** Passes a frame to the handler. The first frame of the opening end is the other node's hello. */
+  /** Passes a frame to the handler. The first frame that the opening end receives is the peer's hello. */
   receive(frame: Uint8Array): void {
     if (this.closed) return
     if (this.greeted) return this.handler?.frame(frame)
@@ -101,7 +103,7 @@ export class DirectEnd implements PeerStream {
     this.handler?.drained()
   }
 
-  /** Calls `closed` of the handler in a later turn, once. */
+  /** Closes this end, and calls the handler's `closed` callback once, in a later turn. */
   end({ why, detail }: Ending): void {
     if (this.closed) return
     this.closed = true

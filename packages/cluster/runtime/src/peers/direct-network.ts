@@ -68,7 +68,7 @@ export class DirectNetwork {
     for (const connection of this.connections) connection.killed(node)
   }
 
-  /** Called by the `Peers` of a node. */
+  /** Implements `Peers.listen` for a node. */
   listen(node: string, at: Address, accept: AcceptPeer, done: Done<Listener>): void {
     const address = { host: at.host, port: at.port === 0 ? this.nextPort++ : at.port }
     const key = formatAddress(address)
@@ -84,7 +84,7 @@ export class DirectNetwork {
     this.turns.later(() => done(null, { address, close }))
   }
 
-  /** Called by the `Peers` of a node. */
+  /** Implements `Peers.open` for a node. */
   open(node: string, to: Address, lane: Lane, hello: Uint8Array, handler: PeerHandler): PeerStream {
     const connection: DirectConnection = new DirectConnection({
       turns: this.turns,
@@ -98,7 +98,7 @@ export class DirectNetwork {
     return connection.open(lane, hello, handler)
   }
 
-  /** Called by the `Peers` of a node. */
+  /** Implements `Peers.probe` for a node. */
   probe(node: string, to: Address, done: (seen: 'refused' | 'alive' | 'unknown') => void): void {
     const owner = this.listening.get(formatAddress(to))?.node
     if (addressProblem(to) !== null) this.turns.later(() => done('unknown'))

@@ -4,11 +4,11 @@ import { encodeMessage, PREFIX_BYTES } from './grpc-messages.ts'
 import { MAX_FRAME_BYTES } from './peer-service.ts'
 
 /**
- * From this many queued bytes on `send` returns false. The limit is low so that frames are built when they can be sent: queued frames
- * need memory that is expensive to collect, and records that arrive meanwhile fit into the next, larger frame.
+ * `send` returns false once this many bytes are queued. The limit is low, so that frames are built only when they can
+ * be sent. Queued frames are expensive to garbage-collect, and waiting lets new records join the next frame.
  */
 export const HIGH_WATER_BYTES = 256 * 1024
-/** At or below this many queued bytes `drained` is called. */
+/** `drained` is called when the queue shrinks to this many bytes or fewer. */
 export const LOW_WATER_BYTES = 32 * 1024
 
 /** The gRPC call that sends the frames. */
@@ -21,7 +21,7 @@ export class FrameQueue {
   queuedBytes = 0
   private readonly call: FrameSink
   private readonly drained: () => void
-  /** The lengths of the queued frames, oldest first from `head` on. */
+  /** The lengths of the queued frames, oldest first, starting at index `head`. */
   private lengths: number[] = []
   private head = 0
   private full = false
@@ -34,12 +34,15 @@ export class FrameQueue {
     this.drained = drained
   }
 
-  /** Writes frames to the HTTP/2 stream of the call, as soon as none can overtake a frame in grpc-js. The call must have had its first frame. */
+  /**
+   * Switches to writing directly to the call's HTTP/2 stream. To keep the order, the switch waits until grpc-js has no
+   * frames queued. Call this only after the first frame was sent.
+   */
   useStream(stream: Writable): void {
     this.stream = stream
   }
 
-  /** Queues a frame; false when the sender must wait for `drained`. */
+  /** Queues a frame. Returns false if the sender must wait for `drained`. */
   send(frame: Uint8Array): boolean {
     const stream = this.directStream()
     if (stream !== null) return this.writeDirectly(stream, [frame])
@@ -48,7 +51,7 @@ export class FrameQueue {
     return !this.full
   }
 
-  /** The same for a frame in several parts. The sender may reuse their memory when this returns. */
+  /** Like `send`, for a frame in several parts. The caller may reuse their memory as soon as this returns. */
   sendParts(parts: readonly Uint8Array[]): boolean {
     const stream = this.directStream()
     return stream === null ? this.send(Buffer.concat(parts)) : this.writeDirectly(stream, parts)
@@ -65,7 +68,8 @@ export class FrameQueue {
     const message = encodeMessage(parts)
     this.count(message.length - PREFIX_BYTES)
     stream.write(message, (error) => {
-      // A stream that breaks cancels its writes while the socket may still be sending a part of them.
+      // Do not reuse the buffer if the stream broke: the write is cancelled, but the socket may still be sending from
+      // it.
       if (!error && !stream.destroyed) recycle(message)
       this.written()
     })

@@ -1,4 +1,4 @@
-// gRPC's messages on an HTTP/2 stream: a compressed flag byte, four bytes with its length, and its content.
+// gRPC message framing on an HTTP/2 stream: a one-byte compression flag, a four-byte length, and the content.
 import { status } from '@grpc/grpc-js'
 import { allocateMessage, concatInto } from '@millrace/base'
 import { MAX_FRAME_BYTES } from './peer-service.ts'
@@ -23,16 +23,21 @@ export function encodeMessage(parts: readonly Uint8Array[]): Uint8Array {
 export interface MessageReceiver {
   /** The receiver may keep, change or `recycle` the bytes. */
   message(bytes: Uint8Array): void
-  /** The stream must be closed with this status. Nothing follows. */
+  /** Called on invalid input. The receiver must close the stream with this status, and no more messages follow. */
   invalid(code: status, details: string): void
 }
 
-/** Splits an uncompressed stream into messages. A message within one chunk is not copied, any other one once. */
+/**
+ * Splits an uncompressed stream into messages. A message is copied only if it spans several chunks, and then only once.
+ */
 export class MessageReader {
   private readonly receiver: MessageReceiver
   private prefixBytes = 0
   private length = 0
-  /** The chunks are kept until the message is complete, so that a length alone takes no memory. */
+  /**
+   * The chunks of the incomplete message. They are joined only at the end, so that a length prefix alone cannot make
+   * the node allocate memory.
+   */
   private pieces: Buffer[] = []
   private piecesBytes = 0
   private failed = false
@@ -41,7 +46,7 @@ export class MessageReader {
     this.receiver = receiver
   }
 
-  /** The chunk must not be used for anything else afterwards. */
+  /** Parses a chunk and takes ownership of it, so the caller must not reuse its memory. */
   read(chunk: Buffer): void {
     for (let at = 0; at < chunk.length && !this.failed;) {
       if (this.prefixBytes < PREFIX_BYTES) this.readPrefix(chunk[at++] as number)
@@ -61,7 +66,7 @@ export class MessageReader {
     else if (this.length === 0) this.deliver(Buffer.alloc(0))
   }
 
-  /** Returns the position after what it has read. */
+  /** Reads message content from the chunk, and returns the position of the first unread byte. */
   private readContent(chunk: Buffer, at: number): number {
     const piece = chunk.subarray(at, at + this.length - this.piecesBytes)
     if (piece.length === this.length) this.deliver(piece)

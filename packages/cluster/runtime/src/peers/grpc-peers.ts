@@ -20,11 +20,13 @@ import { peerService } from './peer-service.ts'
 const PROBE_TIMEOUT_MS = 500
 
 /**
- * Streams between nodes over gRPC, with the service of proto/millrace/peer.proto.
+ * Streams between nodes over gRPC, using the service in proto/millrace/peer.proto.
  *
- * When a process exits, its peers see broken streams at once, because its sockets close. When a host disappears, keepalive
- * detects it after at most 8 s. `open` connects once and waits for at most 5 s. `queuedBytes` counts the bytes that are not
- * written to the network yet: `send` returns false from 256 KiB on, `drained` follows at 32 KiB.
+ * When a process exits, its sockets close, so its peers see broken streams at once. When a host disappears, keepalive
+ * detects it within 8 s. `open` makes one connection attempt and waits up to 5 s.
+ *
+ * `queuedBytes` counts the bytes not yet written to the network. `send` returns false once it reaches 256 KiB, and
+ * `drained` is called when it falls to 32 KiB.
  */
 export class GrpcPeers implements Peers {
   private readonly service = peerService()
@@ -78,7 +80,7 @@ function brokenStream(detail: string, handler: PeerHandler): PeerStream {
   return { send: () => false, sendParts: () => false, queuedBytes: 0, close: (reason) => end('local', reason) }
 }
 
-/** A host name may have several addresses. All of them must have refused the connection. */
+/** Whether the connection was refused. If the host name has several addresses, all of them must have refused it. */
 function isRefusal(error: NodeJS.ErrnoException): boolean {
   if (error instanceof AggregateError) return (error.errors as NodeJS.ErrnoException[]).every(isRefusal)
   return error.code === 'ECONNREFUSED'

@@ -10,7 +10,7 @@ import { Metadata } from '@grpc/grpc-js'
 import { type Lane, recycle } from '@millrace/base'
 import { MessageReader, type MessageReceiver } from './grpc-messages.ts'
 
-/** A request header by which the opener recognizes the stream of its call. The other node ignores it. */
+/** A request header that lets the opening node match an HTTP/2 stream to its gRPC call. The peer ignores it. */
 const CALL_HEADER = 'millrace-call'
 
 interface Created {
@@ -18,14 +18,14 @@ interface Created {
   readonly headers: IncomingHttpHeaders
 }
 
-/** The calls that wait for their streams, by the value of their header. */
+/** The calls that are waiting for their HTTP/2 streams, keyed by their `CALL_HEADER` value. */
 const expected = new Map<unknown, (stream: Http2Stream) => void>()
 /** The stream whose `stream` event is being handled. */
 let arriving: Http2Stream | null = null
 const watched = new WeakSet<Http2Session>()
 let isSubscribed = false
 
-/** Call this before the first connection. */
+/** Starts watching for new HTTP/2 streams. Call it before the first connection. */
 export function watchHttp2Streams(): void {
   if (isSubscribed) return
   isSubscribed = true
@@ -41,9 +41,11 @@ export interface ExpectedStream {
   forget(): void
 }
 
-/** `found` is called when the other node responds, before the first message. */
+/**
+ * Waits for the HTTP/2 stream of an outgoing call. `found` is called when the peer responds, before the first message.
+ */
 export function expectStream(found: (stream: Http2Stream) => void): ExpectedStream {
-  // Random, because a process may have loaded several copies of this module.
+  // The ID is random, because a counter could collide if the process has loaded several copies of this module.
   const id = crypto.randomUUID()
   const metadata = new Metadata()
   metadata.set(CALL_HEADER, id)
@@ -51,18 +53,22 @@ export function expectStream(found: (stream: Http2Stream) => void): ExpectedStre
   return { metadata, forget: () => void expected.delete(id) }
 }
 
-/** The stream of the call whose handler is being called by a server of grpc-js. */
+/** Returns the HTTP/2 stream of the incoming call whose handler grpc-js is running right now. */
 export function arrivingStream(): Http2Stream | null {
   return arriving
 }
 
-/** Reads the messages of the stream instead of grpc-js. Returns false, and changes nothing, unless grpc-js is waiting for the first `data` event. */
+/**
+ * Takes over reading the stream's messages from grpc-js. This works only while grpc-js is waiting for the first `data`
+ * event. Otherwise it changes nothing and returns false.
+ */
 export function takeMessages(stream: Http2Stream, lane: Lane, receiver: MessageReceiver): boolean {
   if (stream.readableDidRead || stream.listenerCount('data') !== 1 || stream.listenerCount('readable') > 0) return false
   const reader = new MessageReader(lane === 'replication' ? receiver : copyingReceiver(receiver))
   stream.removeAllListeners('data')
   stream.on('data', (chunk: Buffer) => reader.read(chunk))
-  // A chunk that overtakes none goes straight to the reader. As an event it would cost a further callback of the event loop.
+  // If no earlier chunk is buffered, pass the chunk straight to the reader. A `data` event would cost an extra event
+  // loop callback.
   const push = stream.push.bind(stream)
   stream.push = (chunk: Buffer | null): boolean => {
     if (chunk === null || stream.readableLength > 0 || stream.readableFlowing !== true) return push(chunk)
@@ -73,7 +79,10 @@ export function takeMessages(stream: Http2Stream, lane: Lane, receiver: MessageR
   return true
 }
 
-/** A message is a view of all that was read with it. Only those of replication are never kept for long. */
+/**
+ * Wraps a receiver so that it gets copies. A message is a view that keeps its whole read buffer alive, which is
+ * acceptable only for the short-lived replication messages.
+ */
 function copyingReceiver({ message, invalid }: MessageReceiver): MessageReceiver {
   const deliverCopy = (bytes: Uint8Array): void => {
     const copy = Buffer.from(bytes)
@@ -100,7 +109,7 @@ function watchSession(session: Http2Session | undefined): void {
   session.on('stream', () => (arriving = null))
 }
 
-/** Nodes do not compress their messages. Those of other clients are left to grpc-js. */
+/** Nodes never compress their messages. Compressed messages from other gRPC clients are left to grpc-js. */
 function isUncompressed(headers: IncomingHttpHeaders): boolean {
   return (headers['grpc-encoding'] ?? 'identity') === 'identity'
 }

@@ -9,7 +9,7 @@ import { CHANNEL_OPTIONS } from './peer-service.ts'
 import type { FrameMethod } from './peer-service.ts'
 import { runCallback } from './run-callback.ts'
 
-/** How long to wait for the other node's hello, and after `close` for the end of its side. */
+/** How long to wait for the peer's hello. It also limits the wait for the peer to close its side after `close`. */
 const OPEN_TIMEOUT_MS = 5000
 const CLOSE_TIMEOUT_MS = 1000
 
@@ -32,7 +32,7 @@ export class OpenedStream implements PeerStream {
   private readonly handler: PeerHandler
   private readonly expected: ExpectedStream
   private timeout: NodeJS.Timeout
-  /** Why this side has cancelled the call, if something was wrong with it. */
+  /** The error that made this side cancel the call, or null if there was none. */
   private problem: string | null = null
   private opened = false
   private isEnded = false

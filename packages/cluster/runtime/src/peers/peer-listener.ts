@@ -17,7 +17,9 @@ import { AcceptedStream } from './accepted-stream.ts'
 import { SERVER_OPTIONS } from './peer-service.ts'
 import type { peerService } from './peer-service.ts'
 
-/** Enough for all lanes of all nodes of a large cluster, for reconnects, and for connections in the TLS handshake. */
+/**
+ * The connection limit. It covers every lane from every node of a large cluster, plus reconnects and TLS handshakes.
+ */
 const MAX_CONNECTIONS = 2048
 /** A connection without a stream is closed after this time. */
 const IDLE_TIMEOUT_MS = 10_000
@@ -67,7 +69,7 @@ export class PeerListener {
     this.sockets.once('error', failed)
     this.sockets.listen({ host: at.host, port: at.port }, () => {
       this.sockets.removeListener('error', failed)
-      // Later errors concern single connections, which are closed, for example if there is no free file descriptor.
+      // Ignore errors after the bind, such as running out of file descriptors. Each only closes one connection.
       this.sockets.on('error', () => {})
       const { port } = this.sockets.address() as AddressInfo
       done(null, { address: { host: at.host, port }, close: (closed) => this.close(closed) })
@@ -92,7 +94,10 @@ export class PeerListener {
     })
   }
 
-  /** Closes connections that do not use HTTP/2, without a response that a Kafka client could misread, and logs where clients must connect. */
+  /**
+   * Closes a connection that does not speak HTTP/2, and logs the address that clients should use. It sends no response,
+   * because a Kafka client could misread one.
+   */
   private checkFirstByte(socket: Socket, asNode: () => void): void {
     const listen = (): void => {
       const first = socket.read() as Buffer | null

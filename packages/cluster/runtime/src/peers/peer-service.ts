@@ -9,19 +9,20 @@ import type { Lane } from '@millrace/base'
 /** The max frame size, in both directions. */
 export const MAX_FRAME_BYTES = 16 * 1024 * 1024
 /**
- * HTTP/2's flow control window for data from the accepting to the opening node. The other direction keeps the default of 64 KB. Both values matter, because
- * Node's HTTP/2 does not read from a connection while a write to it is blocked:
+ * The HTTP/2 flow control window for data sent from the accepting node to the opening node. The other direction keeps
+ * the default of 64 KB. Both sizes matter, because Node's HTTP/2 stops reading from a connection while a write to it is
+ * blocked:
  *
- * - If both sides could send more than the kernel's buffers hold, they could wait for each other forever. So one direction must always fit.
- * - While a write of the accepting node is blocked it does not read acks. A window that fits into the kernel's buffers keeps acks fast (measured under full
- *   load: 0.5 ms at 512 KB, 10 ms at 8 MB), and costs no throughput with round trips of up to 1 ms.
+ * - If both sides could overfill the kernel's buffers, they could deadlock. So one window must always fit into them.
+ * - The accepting node reads no acks while its write is blocked. A window that fits into the kernel's buffers keeps
+ *   acks fast (under full load: 0.5 ms at 512 KB, 10 ms at 8 MB), and costs no throughput at round trips of up to 1 ms.
  *
- * Large amounts of data must therefore flow from the accepting to the opening node: followers open streams to their leader, and a learner to the node that
- * has the snapshot.
+ * Bulk data must therefore flow from the accepting node to the opening node. Followers open streams to their leader,
+ * and a learner opens one to the node that has the snapshot.
  */
 const OPENER_WINDOW_BYTES = 512 * 1024
 
-/** Options of both ends of a stream between nodes. */
+/** The gRPC options shared by both ends of a stream between nodes. */
 const COMMON_OPTIONS: ChannelOptions = {
   'grpc.max_send_message_length': MAX_FRAME_BYTES,
   'grpc.max_receive_message_length': MAX_FRAME_BYTES,
@@ -31,7 +32,7 @@ const COMMON_OPTIONS: ChannelOptions = {
   'grpc.enable_channelz': 0,
 }
 
-/** Options of a channel: it connects once, without retries and proxy, and does not delay frames. */
+/** The gRPC options of the opening end: one connection attempt, no retries, no proxy, and no delay of frames. */
 export const CHANNEL_OPTIONS: ChannelOptions = {
   ...COMMON_OPTIONS,
   'grpc-node.flow_control_window': OPENER_WINDOW_BYTES,
@@ -45,7 +46,6 @@ export const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.enable_http_proxy': 0,
 }
 
-/** Options of a server. */
 export const SERVER_OPTIONS: ChannelOptions & { readonly 'grpc.max_connection_idle_ms': number } = {
   ...COMMON_OPTIONS,
   'grpc.max_concurrent_streams': 16,

@@ -1,6 +1,6 @@
 /**
- * Runs a callback of the node. An error that it throws becomes an uncaught exception, because the
- * promises and event handlers of the transport would treat it as a failure of the stream.
+ * Runs a node callback, and rethrows its error as an uncaught exception. Otherwise the transport's promises and event
+ * handlers would treat the error as a stream failure.
  */
 export function runCallback(callback: () => void): void {
   try {

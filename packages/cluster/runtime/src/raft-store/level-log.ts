@@ -19,10 +19,10 @@ const ENCODINGS = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
 const OPTIONS = { ...ENCODINGS, compression: false } as const
 const READ_BATCH_ENTRIES = 256
 const READ_AHEAD_BYTES = 1024 * 1024
-/** Trimmed entries are deleted in steps of this number, so that a write never waits for long. */
+/** The number of trimmed entries to delete at a time, so that a write never waits long. */
 const CLEAR_BATCH_ENTRIES = 2000
 
-/** The last entry that a read must find. It becomes lower when the log is truncated meanwhile. */
+/** The last index that a read must find. A truncation during the read lowers it. */
 export interface ReadEnd {
   last: number
 }
@@ -86,7 +86,9 @@ export class LevelLog {
     return state
   }
 
-  /** Reads every entry and compares the log with its state, because LevelDB skips unreadable entries without an error. */
+  /**
+   * Reads every entry and checks the log against its stored state, because LevelDB silently skips unreadable entries.
+   */
   async extent(state: StoredState): Promise<LogExtent> {
     let extent: LogExtent
     try {
@@ -125,12 +127,18 @@ export class LevelLog {
     }
   }
 
-  /** Deletes some of the entries below `firstIndex`, the oldest first. Not synced, because the state does not include them any more. */
+  /**
+   * Deletes a batch of entries below `firstIndex`, oldest first. No sync is needed, because the stored state already
+   * excludes them.
+   */
   clearTrimmed(firstIndex: number): Promise<void> {
     return this.level.clear({ gte: entryKey(0), lt: entryKey(firstIndex), limit: CLEAR_BATCH_ENTRIES })
   }
 
-  /** The entries from `from` to `end`, as many as fit in `maxBytes`, at least one. Rejects with EIO when one is missing or corrupt. */
+  /**
+   * Reads entries from `from` to `end`, up to `maxBytes` but at least one. Rejects with EIO if an entry is missing or
+   * corrupt.
+   */
   async read(from: number, end: ReadEnd, maxBytes: number): Promise<Entry[]> {
     const entries: Entry[] = []
     const to = end.last
@@ -166,8 +174,9 @@ function addChecked(extent: LogExtent, index: number, value: Buffer): void {
 }
 
 /**
- * Classifies an error of LevelDB by its text. A lock, a missing permission, a full disk, too many open files and a lack of
- * memory are environment errors, and become an `IoError`. Everything else is treated as log corruption, unless the text may be one of these, localized.
+ * Classifies a LevelDB error by its message. Environment errors become an `IoError`: a held lock, a missing permission,
+ * a full disk, too many open files, or no memory. Anything else counts as log corruption, unless the message could be a
+ * localized environment error.
  */
 function levelFailure(path: string, error: unknown): Error {
   const { cause } = error as Error
@@ -181,7 +190,7 @@ function levelFailure(path: string, error: unknown): Error {
   return new LogDamaged(`LevelDB cannot read the log: ${message}`, { cause: error })
 }
 
-/** Turns an error of LevelDB or of the operating system during a write into an `IoError`. */
+/** Converts a LevelDB or system error from a write to an `IoError`. */
 export function writeFailure(path: string, error: unknown): IoError {
   const byCode = ioError(path, error)
   const byText = byCode.code === 'EOTHER' ? levelFailure(path, error) : byCode

@@ -21,13 +21,16 @@ export interface LevelStoreOptions {
 }
 
 /**
- * Opens Raft stores in LevelDB. The directory of a store has the file `quorum-state`, the directory `log-<generation>` of the current
- * generation, and damaged files for inspection: `damaged-<generation>` and `quorum-state.damaged-<generation>`.
+ * Opens Raft stores in LevelDB. A store's directory holds the file `quorum-state` and the current log,
+ * `log-<generation>`. Damaged files are kept for inspection as `damaged-<generation>` and
+ * `quorum-state.damaged-<generation>`.
  *
- * `open` reads the whole log and compares it with `quorum-state`. If the log is damaged, it begins an empty log of the next generation by replacing
- * `quorum-state`. The new state keeps the highest known term and vote, and the reason of the damage until the node writes `healed`.
- * An operator undoes that with the file {@link ACCEPT_DAMAGED_LOG}.
- * For an environment error (permission, full disk, lock of another process) `open` fails and changes nothing.
+ * `open` reads the whole log and compares it with `quorum-state`. If the log is damaged, it replaces `quorum-state` to
+ * start an empty log with the next generation number. The new state keeps the highest known term and vote. It also
+ * records the damage until the node writes `healed`. An operator can go back to the damaged log by creating the file
+ * {@link ACCEPT_DAMAGED_LOG}.
+ *
+ * On an environment error (no permission, full disk, locked by another process), `open` fails and changes nothing.
  */
 export class LevelStoreFactory implements RaftStoreFactory {
   private readonly options: LevelStoreOptions
@@ -63,7 +66,10 @@ class StoreOpener {
     return this.replaceDamaged(`quorum-state is ${recorded}`, last?.hardState ?? null)
   }
 
-  /** Makes the last log that was in use the current one again, if it is self-consistent. The operator's file applies once. */
+  /**
+   * Reinstates the last log that was in use, if it is self-consistent. The operator's marker file is then deleted, so
+   * it takes effect only once.
+   */
   private async acceptDamaged(): Promise<void> {
     const { path, options } = this
     try {
@@ -80,7 +86,10 @@ class StoreOpener {
     await syncDirectory(path)
   }
 
-  /** Returns false for a log that only replaced a damaged one. The highest known term and vote stay. */
+  /**
+   * Makes the log of this generation current again, keeping the highest known term and vote. Returns false if that log
+   * is itself only the replacement for a damaged log.
+   */
   private async reinstate(generation: number): Promise<boolean> {
     const isRenamed = !(await this.generations()).includes(generation)
     const from = isRenamed ? join(this.path, `damaged-${generation}`) : this.logPath(generation)
@@ -110,7 +119,7 @@ class StoreOpener {
     return last !== null && last.generation === 1 && last.sequence === 0
   }
 
-  /** The state in the newest log, for the case that `quorum-state` cannot be read. */
+  /** Reads the state from the newest log, as a fallback when `quorum-state` is unreadable. */
   private async lastState(): Promise<StoredState | null> {
     const generation = (await this.generations()).at(-1)
     if (generation === undefined) return null
@@ -176,7 +185,7 @@ class StoreOpener {
       await this.renameOldLogs(state.generation)
       return new LevelStore(this.opened(log, file, state, new LogExtent()))
     } catch (error) {
-      // Otherwise the store would stay locked for this process, which may retry when the disk has space.
+      // Release the store's lock, so that this process can retry when the disk has space.
       await log.close()
       await file?.close()
       throw error
@@ -205,7 +214,7 @@ class StoreOpener {
     return this.numbered(/^log-(\d+)$/)
   }
 
-  /** The numbers in the file names that match, without duplicates, ascending. */
+  /** Returns the distinct numbers that `pattern` captures from the file names, in ascending order. */
   private async numbered(pattern: RegExp): Promise<number[]> {
     const numbers = (await readdir(this.path)).flatMap((name) => pattern.exec(name)?.[1] ?? [])
     return [...new Set(numbers.map(Number))].sort((a, b) => a - b)
@@ -216,7 +225,10 @@ class StoreOpener {
   }
 }
 
-/** After a crash between the two syncs of a write the log is one write ahead of `quorum-state`. Any other difference means that data was lost. */
+/**
+ * Checks the log's state against `quorum-state`. A crash between their two syncs leaves the log one write ahead. Any
+ * other difference means that data was lost.
+ */
 function checkAgainst(recorded: StoredState, state: StoredState): void {
   const ahead = state.sequence - recorded.sequence
   if (ahead < 0) throw new LogDamaged(`the log has lost its last ${-ahead} writes according to quorum-state`)

@@ -21,10 +21,10 @@ export interface OpenedStore {
   readonly logger: Logger
 }
 
-/** The retry backoff for writes during a shortage. */
+/** The delay between retries while disk space, file descriptors or memory are exhausted. */
 const RETRY_US = 1_000_000
 
-/** The log messages for the start and the end of a shortage. */
+/** The messages to log when a resource shortage starts and when it ends. */
 type ShortageEvents = readonly [began: string, ended: string]
 const NO_SPACE: ShortageEvents = [
   'the disk of the metadata log is full; writes are blocked until space is freed',
@@ -75,13 +75,14 @@ export class LevelStore implements RaftStore {
   private waiting: (() => void)[] = []
   private running = false
   private scheduled = false
-  /** Trimmed entries may still have to be deleted. */
+  /** Whether the database may still hold trimmed entries that need deleting. */
   private trimmed = true
-  /** A write of LevelDB failed or has not completed: the database must be reopened before the next one. */
+  /**
+   * Whether the database must be reopened before the next write, because the last write failed or has not completed.
+   */
   private mustReopen = false
-  /** Reads in flight. */
   private readonly reading = new Set<Promise<unknown>>()
-  /** The last entries of reads in flight. A truncation lowers them. */
+  /** The end index of each read in flight. A truncation lowers these indexes. */
   private readonly ends = new Set<ReadEnd>()
   private failed: IoError | null = null
   private closing: Done<void> | null = null
@@ -130,7 +131,7 @@ export class LevelStore implements RaftStore {
       this.reading.add(reading)
       callbackify(reading, this.path, (failure, entries) => {
         this.reading.delete(reading)
-        // LevelDB may have to open a file.
+        // A read can hit a resource shortage too, because LevelDB may have to open a file.
         if (failure !== null && this.waitsAfter(writeFailure(this.path, failure)))
           this.timers.after(RETRY_US, () => this.whenWritten(attempt))
         // The entries may have been trimmed or truncated while they were being read.
@@ -162,7 +163,7 @@ export class LevelStore implements RaftStore {
     }
   }
 
-  /** Calls `run` in a later turn when all writes called before are on disk, or with the error that prevented it. */
+  /** Calls `run` in a later turn, once all earlier writes are on disk. If they fail, `run` receives the error. */
   private whenWritten(run: (error: IoError | null) => void): void {
     if (this.closing !== null) return process.nextTick(run, closedError(this.path))
     if (!this.changed && !this.running) return process.nextTick(run, this.failed)
@@ -179,7 +180,10 @@ export class LevelStore implements RaftStore {
     })
   }
 
-  /** Never rejects: an error is kept in `failed` and passed to all waiting calls. */
+  /**
+   * Writes the pending changes in rounds. It never rejects: an error is stored in `failed` and passed to all waiting
+   * calls.
+   */
   private async runRounds(): Promise<void> {
     this.running = true
     do {
@@ -203,7 +207,7 @@ export class LevelStore implements RaftStore {
     while (!(await this.tryRound(steps, state))) await new Promise<void>((run) => void this.timers.after(RETRY_US, run))
   }
 
-  /** Writes a round. Returns false if it must be retried; any other failure is final. */
+  /** Attempts to write one round. Returns false if it must be retried, and true on success or permanent failure. */
   private async tryRound(steps: LevelStep[], state: StoredState): Promise<boolean> {
     try {
       if (this.mustReopen) await this.reopen()
@@ -224,7 +228,7 @@ export class LevelStore implements RaftStore {
     }
   }
 
-  /** Whether the failure is a shortage, so that the call must be retried. */
+  /** Whether the call must be retried, because it failed from a resource shortage. */
   private waitsAfter({ code, message }: IoError): boolean {
     if (!isResourceShortage({ code }) || this.closing !== null) return false
     const events = SHORTAGES[code] ?? NO_MEMORY
@@ -233,7 +237,7 @@ export class LevelStore implements RaftStore {
     return true
   }
 
-  /** Rejects if the database has lost acknowledged writes. */
+  /** Reopens the database. Rejects if it has lost acknowledged writes. */
   private async reopen(): Promise<void> {
     await Promise.allSettled(this.reading)
     this.log = await this.log.reopen()
@@ -249,7 +253,10 @@ export class LevelStore implements RaftStore {
     return { generation, sequence: sequence + 1, hardState, firstIndex, lastIndex, lastTerm, damage }
   }
 
-  /** Deletes some trimmed entries. Runs only between rounds, so that it cannot delete entries of a batch. */
+  /**
+   * Deletes some trimmed entries. It runs only between write rounds, so that it cannot delete entries that are being
+   * written.
+   */
   private async clearTrimmed(): Promise<void> {
     if (!this.trimmed) return
     try {
@@ -258,7 +265,7 @@ export class LevelStore implements RaftStore {
       this.trimmed =
         this.closing === null && (firstIndex < this.extent.firstIndex || (await this.log.hasTrimmed(firstIndex)))
     } catch {
-      // The entries are not part of the log any more; the next startup deletes them.
+      // The failure is harmless: the entries are no longer part of the log, and the next startup deletes them.
       this.trimmed = false
       this.mustReopen = true
     }

@@ -7,11 +7,11 @@ export interface Removed {
   readonly to: number
 }
 
-/** The indexes and terms of the entries in a log, with which a store checks and applies changes. */
+/** Tracks the indexes and terms of a log's entries. A store uses it to validate and apply changes. */
 export class LogExtent {
   firstIndex: number
   lastIndex: number
-  /** The first index of each term, ascending. That of the first term may be below `firstIndex`. */
+  /** The first index of each term, in ascending order. The oldest term may start below `firstIndex`. */
   private runs: { readonly from: number; readonly term: number }[] = []
 
   /** An empty log whose next entry has the index `firstIndex`. */
@@ -20,7 +20,6 @@ export class LogExtent {
     this.lastIndex = firstIndex - 1
   }
 
-  /** An independent copy. */
   copy(): LogExtent {
     const copy = new LogExtent(this.firstIndex)
     copy.lastIndex = this.lastIndex

@@ -39,7 +39,7 @@ class MemoryRaftStore implements RaftStore {
   private readonly path: string
   private readonly durable: Durable
   private readonly turns: Turns
-  /** The extent of the log after all writes called so far. */
+  /** The extent of the log, including writes that are still pending. */
   private readonly extent: LogExtent
   private term: number
   private closed = false

@@ -12,8 +12,9 @@ const SLOT_BYTES = 4096
 const SLOTS = 2
 
 /**
- * The file `quorum-state` next to the log, with the state that the log must have. It has two slots that are overwritten in turn. Because the file
- * does not grow, the file system's metadata does not change, so a sync costs only one write. The newest slot with a correct checksum applies.
+ * The file `quorum-state`, which records the state that the log must have. Its two slots are overwritten alternately,
+ * and the newest slot with a valid checksum wins. The file never grows, so a sync changes no file system metadata and
+ * costs only one write.
  */
 export class QuorumStateFile {
   private readonly handle: FileHandle
@@ -39,14 +40,14 @@ export class QuorumStateFile {
     return new QuorumStateFile(handle)
   }
 
-  /** Opens the existing file. */
   static async open(path: string): Promise<QuorumStateFile> {
     return new QuorumStateFile(await open(path, 'r+'))
   }
 
   /** Writes the state into the older slot. It is on disk when the promise is fulfilled. */
   async write(state: StoredState): Promise<void> {
-    // The log must be on disk before this file records it. A sync of any file flushes all that the drive has in its cache.
+    // The log must be on disk before this file records its state. If LevelDB does not flush the drive's cache, syncing
+    // any file does.
     if (!currentSystem().levelFlushesDrive) await this.handle.datasync()
     await writeSlot(this.handle, slot(state), slotAt(state.sequence))
     await this.handle.datasync()

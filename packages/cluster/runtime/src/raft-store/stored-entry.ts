@@ -1,9 +1,9 @@
 import { crc32c } from '@millrace/records'
 import type { Entry, EntryKind } from '@millrace/base'
 
-/** The position in this list is stored on disk, so new kinds must be added at the end. */
+/** Each kind is stored on disk as its index in this list, so new kinds must be added at the end. */
 const KINDS: readonly EntryKind[] = ['data', 'noop', 'voters']
-/** CRC-32C of everything after it, index, term, kind. */
+/** The entry header: a CRC-32C of all following bytes, then the index, term and kind. */
 const HEADER_BYTES = 4 + 8 + 8 + 1
 
 /** The key of an entry. Keys have the same order as the indexes. */

@@ -11,7 +11,7 @@ export interface StoredState {
   readonly firstIndex: number
   readonly lastIndex: number
   readonly lastTerm: number
-  /** Why the log was replaced by an empty one; null when the node has written `healed`. */
+  /** Why the log was replaced by an empty one. Null if it never was, or once the node has written `healed`. */
   readonly damage: string | null
 }
 
@@ -33,7 +33,6 @@ export function decodeState(bytes: Uint8Array): StoredState | null {
   return version === VERSION ? state : null
 }
 
-/** Whether two states are equal. */
 export function sameState(a: StoredState, b: StoredState): boolean {
   return encodeState(a).equals(encodeState(b))
 }

@@ -1,16 +1,19 @@
 import { allocateMessage, type ByteHandler, type ByteStream, recycle } from '@millrace/base'
 import type { DeferredTurns } from '../turns.ts'
 
-/** With more undelivered bytes than this `write` returns false. */
+/** `write` returns false when more than this many bytes are undelivered. */
 const HIGH_WATER_BYTES = 1024 * 1024
 
-/** Overwrites a chunk after `data` returned, as the next read of a real socket does. */
+/**
+ * The byte that fills a chunk after the `data` callback returns. This imitates a real socket, whose next read reuses
+ * the buffer.
+ */
 const OVERWRITTEN = 0xdd
 
-/** A part that was written. It is not copied until it is delivered, as with a socket. */
+/** One buffer of a write. As with a socket, it is not copied until it is delivered. */
 interface Sent {
   readonly bytes: Uint8Array
-  /** The callback of the write; only its last part has it. */
+  /** The write's callback, set only on the last buffer of the write. */
   readonly written: (() => void) | undefined
 }
 
@@ -20,10 +23,10 @@ export class MemoryStream implements ByteStream {
   handler: ByteHandler | null = null
   private readonly turns: DeferredTurns
   private peer: MemoryStream | null = null
-  /** Written by the other end and not delivered yet. */
+  /** Data that the other end has written and the handler has not received yet. */
   private arrived: Sent[] = []
   private arrivedBytes = 0
-  /** Written before the stream was connected. */
+  /** Data that was written before the stream connected. */
   private early: Sent[] = []
   private scheduled = false
   private isOpen = false
@@ -41,7 +44,7 @@ export class MemoryStream implements ByteStream {
     return this.closed
   }
 
-  /** Connects the two ends. `opened` of the handler is called in a later turn. */
+  /** Connects the two ends. The handler's `opened` callback runs in a later turn. */
   open(peer: MemoryStream): void {
     this.peer = peer
     peer.take(this.early)

@@ -24,10 +24,11 @@ interface SocketInternals {
 }
 
 /**
- * Passes the bytes of a connected socket to the receiver, without allocating memory for them. Nothing is passed while the socket is paused.
+ * Passes the bytes of a connected socket to the receiver without allocating memory. Nothing is passed while the socket
+ * is paused.
  *
- * This is Node's option `onread`, which it offers only for sockets that connect. In a version of Node with other internals, all bytes arrive in
- * `data` events.
+ * This enables Node's `onread` option through private properties, because Node offers it only for outgoing connections.
+ * If those internals change, all bytes arrive in `data` events instead.
  */
 export function readInto(socket: Socket, receiver: ChunkReceiver): void {
   socket.on('data', (chunk: Buffer) => receiver.receive(chunk))
@@ -35,16 +36,18 @@ export function readInto(socket: Socket, receiver: ChunkReceiver): void {
   const symbols = Object.getOwnPropertySymbols(socket)
   const [buffer, callback, next] = ONREAD_SYMBOLS.map((name) => symbols.find(({ description }) => description === name))
   if (handle?.useUserBuffer === undefined || !buffer || !callback || !next) return
-  // A call to a TLS socket can make it decrypt, possibly while the receiver of another socket runs. So it shares no buffer.
+  // A TLS socket needs its own buffer: any call on it can trigger decryption, even while another socket's receiver is
+  // using the shared buffer.
   const usual = 'encrypted' in socket ? Buffer.allocUnsafeSlow(TLS_RECORD_BYTES) : sharedBuffer
   const onRead = (bytes: number, into: Uint8Array): boolean => {
     const chunk = into.subarray(0, bytes)
-    // TLS decrypts what it has read even after a pause. Those bytes wait in the socket, and later ones must not overtake them.
+    // A TLS socket keeps decrypting data that it read before a pause. Queue those bytes in the socket, and queue later
+    // bytes behind them to keep the order.
     if (socket.readableFlowing !== true || socket.readableLength > 0) return socket.push(Buffer.from(chunk))
     receiver.receive(chunk)
     return true
   }
-  // Waiting bytes will fill the receiver's target, so the next read must not go there.
+  // If the socket has buffered bytes, they will fill the receiver's target first, so read into the usual buffer.
   const nextBuffer = (): Uint8Array => (socket.readableLength > 0 ? usual : (receiver.readTarget() ?? usual))
   Object.assign(socket, { [buffer]: usual, [callback]: onRead, [next]: nextBuffer })
   handle.useUserBuffer(usual)

@@ -3,12 +3,15 @@ import { clearTimeout, setImmediate, setTimeout } from 'node:timers'
 import type { ByteHandler, ByteStream } from '@millrace/base'
 import { type ChunkReceiver, readInto } from './socket-reads.ts'
 
-/** With more unsent bytes in the socket than this `write` returns false. */
+/** `write` returns false when the socket has more than this many unsent bytes. */
 const HIGH_WATER_BYTES = 1024 * 1024
 /** How long a closed stream waits until everything is sent and the other side has half-closed. */
 const LINGER_MS = 2000
 
-/** Node's public count, `writableLength`, changes only when a whole write is done, which can have many megabytes. */
+/**
+ * Reads the number of unsent bytes from Node's internal handle. The public `writableLength` changes only when a whole
+ * write completes, and a write can be many megabytes.
+ */
 export function countUnsentBytes(socket: Socket): number | undefined {
   return (socket as Socket & { readonly _handle?: { readonly writeQueueSize?: number } | null })._handle?.writeQueueSize
 }
@@ -43,7 +46,10 @@ export class TcpStream implements ByteStream, ChunkReceiver {
     return this.isEnded ? null : (this.handler?.readTarget?.() ?? null)
   }
 
-  /** Sets the handler. A stream that connects calls `opened` itself; for an accepted one the caller does. Data is read only after that. */
+  /**
+   * Sets the handler. Reading starts only after `opened`. An outgoing stream calls `opened` itself, but for an accepted
+   * stream the caller must do so.
+   */
   start(handler: ByteHandler): void {
     this.handler = handler
     if (this.socket.connecting) this.socket.once('connect', () => this.opened())
@@ -56,7 +62,7 @@ export class TcpStream implements ByteStream, ChunkReceiver {
     })
   }
 
-  /** Calls `opened` of the handler, then begins to read. */
+  /** Calls the handler's `opened` callback, then starts reading. */
   opened(): void {
     const { socket, handler } = this
     if (this.isEnded || handler === null) return
@@ -77,7 +83,7 @@ export class TcpStream implements ByteStream, ChunkReceiver {
     const last = parts.length - 1
     if (last > 0) socket.cork()
     for (let at = 0; at < last; at++) socket.write(parts[at] as Uint8Array)
-    // Node runs the callback in a later turn, also if the socket is destroyed.
+    // Node runs the callback in a later turn, even if the socket is destroyed.
     socket.write(parts[last] as Uint8Array, written)
     if (last > 0) socket.uncork()
     if (socket.writableLength > HIGH_WATER_BYTES) this.full = true

@@ -16,15 +16,19 @@ import { TcpStream } from './tcp-stream.ts'
 
 /** Options of {@link TcpStreams}. */
 export interface TcpOptions {
-  /** The max accepted connections per listener. Further ones are closed silently. Default: no limit, because nodes limit client connections themselves. */
+  /**
+   * The maximum number of connections per listener. Excess connections are closed silently. There is no limit by
+   * default, because nodes limit client connections themselves.
+   */
   readonly maxConnections?: number
 }
 
 export const NO_DELAY = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 }
 
 /**
- * Byte streams over TCP. When the other side half-closes, everything written before is still sent, then the stream closes. Closing a listener
- * does not close accepted streams. Without a free file descriptor new connections are closed, and the listener continues.
+ * Byte streams over TCP. When the other side half-closes, pending writes are still sent before the stream closes.
+ * Closing a listener does not close accepted streams. If file descriptors run out, new connections are closed, but the
+ * listener keeps running.
  */
 export class TcpStreams implements ByteStreams {
   private readonly maxConnections: number
@@ -54,7 +58,7 @@ export class TcpStreams implements ByteStreams {
   }
 }
 
-/** Binds a server for connections. Closing its listener does not close them. */
+/** Binds a server to an address. Closing the listener does not close accepted connections. */
 export function bindServer(server: Server, at: Address, done: Done<Listener>): void {
   const failed = (error: Error): void => done(ioError(formatAddress(at), error), undefined as unknown as Listener)
   const close = (closed: Done<void>): void => {
@@ -64,7 +68,7 @@ export function bindServer(server: Server, at: Address, done: Done<Listener>): v
   server.once('error', failed)
   server.listen({ host: at.host, port: at.port }, () => {
     server.removeListener('error', failed)
-    // Later errors concern single connections, which are closed, for example if there is no free file descriptor.
+    // Ignore errors after the bind, such as running out of file descriptors. Each only closes one connection.
     server.on('error', () => {})
     done(null, { address: { host: at.host, port: (server.address() as AddressInfo).port }, close })
   })

@@ -3,7 +3,7 @@ import type { TLSSocket } from 'node:tls'
 import type { RateLimitedLog } from '@millrace/base'
 import { formatSubject } from '@millrace/certificates'
 
-/** What the peer probably did wrong, by the code of OpenSSL's error. */
+/** Maps OpenSSL error codes to the mistake that the peer most likely made. */
 const REASONS: readonly (readonly [code: RegExp, reason: string])[] = [
   [
     /HTTP_REQUEST|WRONG_VERSION_NUMBER|PACKET_LENGTH|UNEXPECTED_MESSAGE/,
@@ -23,8 +23,8 @@ const REASONS: readonly (readonly [code: RegExp, reason: string])[] = [
 type EndedSocket = TLSSocket & { readonly _parent?: Socket }
 
 /**
- * Closes a connection whose handshake failed: Node leaves one open whose handshake timed out. Logs each kind of error once in ten seconds,
- * with the number of suppressed messages.
+ * Closes a connection after a failed handshake, because Node leaves it open after a timeout. Logs each kind of error at
+ * most once in ten seconds, with the number of suppressed messages.
  */
 export function closeAfterFailure(
   log: RateLimitedLog,
@@ -33,11 +33,12 @@ export function closeAfterFailure(
   socket: Socket,
 ): void {
   const authorizationError = (socket as TLSSocket).authorizationError ?? null
-  // Node has already closed a socket with a rejected certificate. The underlying socket still has its address.
+  // If the certificate was rejected, Node has already closed the TLS socket, so take the address from the underlying
+  // socket.
   const remote = socket.remoteAddress ?? (socket as EndedSocket)._parent?.remoteAddress
   const certificate = (socket as TLSSocket).getPeerX509Certificate()
   socket.destroy()
-  // Port probes connect and send nothing.
+  // Do not log port probes, which connect and send nothing.
   if (authorizationError === null && error.code === 'ECONNRESET' && socket.bytesRead === 0) return
   const code = authorizationError === null ? (error.code ?? '') : String(authorizationError)
   const [, reason = error.message] =

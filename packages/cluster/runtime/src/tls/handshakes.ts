@@ -7,25 +7,34 @@ import type { KeyWatch } from './key-watch.ts'
 
 /** The limits for the handshakes of one listener. */
 export interface HandshakeLimits {
-  /** A client has this long for its first message, and as long again for the rest once its turn has come. */
+  /**
+   * The timeout for a client's first message. It applies again to the rest of the handshake, once that leaves the
+   * queue.
+   */
   readonly handshakeTimeoutMs: number
-  /** The max pending handshakes. A further connection evicts the oldest, or is closed if that is not slow. */
+  /**
+   * The maximum number of pending handshakes. At the limit, a new connection evicts the oldest handshake if that is
+   * slow. Otherwise the new connection is closed.
+   */
   readonly maxHandshakes: number
   readonly slowHandshakeMs: number
 }
 
 export const HANDSHAKE_LIMITS: HandshakeLimits = {
   handshakeTimeoutMs: 10_000,
-  // About as many as a core completes per second.
+  // Roughly the number of handshakes that one core completes per second.
   maxHandshakes: 1000,
   slowHandshakeMs: 2000,
 }
 
-/** A request needs several turns of the event loop. A turn without work takes only microseconds. */
+/**
+ * Several event loop turns pass between handshakes, because serving a request takes several. An idle turn costs only
+ * microseconds.
+ */
 const TURNS_BETWEEN_HANDSHAKES = 3
 
 interface HandshakeDeps {
-  /** For messages. */
+  /** The listener's name, for log messages. */
   readonly listener: string
   readonly keys: KeyWatch
   readonly log: RateLimitedLog
@@ -42,11 +51,11 @@ interface Unfinished {
 /** The pending TLS handshakes of a listener. */
 export class Handshakes {
   private readonly deps: HandshakeDeps
-  /** Does not listen itself: it is passed accepted connections. */
+  /** The TLS server that runs the handshakes. It does not listen, but is handed accepted connections. */
   private readonly server: Server
-  /** By the address of the client, the oldest first. */
+  /** The pending handshakes by client address, oldest first. */
   private readonly unfinished = new Map<string, Unfinished>()
-  /** The connections whose first message has arrived and waits for its turn, the oldest first. */
+  /** The connections that have sent their first message and are waiting for their handshake to start, oldest first. */
   private readonly queue: Socket[] = []
 
   constructor(deps: HandshakeDeps) {
@@ -61,7 +70,7 @@ export class Handshakes {
     this.server.setSecureContext(this.deps.keys.options)
   }
 
-  /** `finished` gets the TLS socket. Without it the connection is closed. */
+  /** Starts a handshake. On success, `finished` receives the TLS socket. On failure, the connection is closed. */
   begin(socket: Socket, finished: Unfinished['finished']): void {
     if (socket.destroyed || !this.evictFor(socket)) return
     const remote = remoteEndpoint(socket)
@@ -71,7 +80,8 @@ export class Handshakes {
       clearTimeout(timeout)
       this.unfinished.delete(remote)
     })
-    // A client that sends nothing takes no turn. The TLS socket later reads what this one has buffered.
+    // Queue the handshake only once data arrives, so that silent clients delay nobody. The TLS socket reads the
+    // buffered data later.
     socket.once('readable', () => {
       clearTimeout(timeout)
       if (socket.readableLength === 0) socket.destroy()
@@ -80,8 +90,8 @@ export class Handshakes {
   }
 
   /**
-   * Begins the next handshake after some turns of the event loop, in which requests are served. Signing the response to
-   * a client's first message blocks the thread for a millisecond or two.
+   * Starts the next handshake after a few event loop turns, so that requests are served in between. Each handshake
+   * blocks the thread for a millisecond or two to sign its response.
    */
   private readonly admit = (turnsToWait: number): void => {
     if (turnsToWait > 0) return void setImmediate(this.admit, turnsToWait - 1)
@@ -97,7 +107,10 @@ export class Handshakes {
     socket.destroy()
   }
 
-  /** Closes a connection if there are too many: a slow one, because clients that only hold connections open must not keep others out, else the new one. */
+  /**
+   * Enforces the limit on pending handshakes. It evicts a slow handshake, so that clients cannot lock others out by
+   * holding connections open. If none is slow, it closes the new connection.
+   */
   private evictFor(socket: Socket): boolean {
     const { listener, log, limits } = this.deps
     if (this.unfinished.size < limits.maxHandshakes) return true

@@ -8,7 +8,7 @@ import { derCertificate, readPkcs12 } from '@millrace/certificates'
 export interface KeyMaterial {
   readonly options: SecureContextOptions
   readonly certificate: X509Certificate
-  /** The certificate chain that is sent. */
+  /** The certificate chain that the listener presents. */
   readonly chain: readonly X509Certificate[]
 }
 
@@ -18,7 +18,9 @@ const CERTIFICATE = /-----BEGIN (?:TRUSTED )?CERTIFICATE-----[^-]+-----END (?:TR
 const CERTIFICATE_BEGIN = /-----BEGIN (?:TRUSTED )?CERTIFICATE-----/g
 const PRIVATE_KEY = /-----BEGIN (?:[A-Z]+ )?PRIVATE KEY-----[^]+?-----END (?:[A-Z]+ )?PRIVATE KEY-----/
 
-/** Reads the files of a listener. Throws a `MillraceError` that names the setting if one cannot be used. */
+/**
+ * Reads a listener's keystore and truststore. If either is unusable, throws a `MillraceError` that names the setting.
+ */
 export async function readKeyMaterial(settings: TlsSettings): Promise<KeyMaterial> {
   const { keystore, truststore, versions } = settings
   const { key, passphrase, certificates } = await readKeystore(keystore)
@@ -183,7 +185,7 @@ function cipherList({ key, value }: NamedValue): string {
     .join(':')
 }
 
-/** The setting that has the content. The value of one without a file is secret. */
+/** Returns the setting that supplies a store's content. Unless it is a file location, its value is secret. */
 function contentSetting({ location, certificates, key }: TlsStore): NamedValue {
   return location ?? certificates ?? (key as NamedValue)
 }

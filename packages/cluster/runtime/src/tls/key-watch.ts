@@ -7,7 +7,10 @@ import { renewalProblem } from './renewal.ts'
 
 /** Files are polled by mtime and size: file system notifications miss the symlinks that Kubernetes uses for secrets. */
 const INTERVAL_MS = 5000
-/** Unusable files are retried after this many checks: they may not have been valid yet, the clock wrong, or the disk busy. */
+/**
+ * The number of checks after which rejected files are tried again. The cause may be temporary: a certificate that was
+ * not valid yet, a wrong clock, or a busy disk.
+ */
 const CHECKS_UNTIL_RETRY = 12
 const DAY_MS = 86_400_000
 const SOON_DAYS = 14
@@ -16,7 +19,7 @@ const SOON_DAYS = 14
 export interface KeyWatchOptions {
   readonly settings: TlsSettings
   readonly log: Logger
-  /** Identifies nodes, for the peer listener; null for a client listener. */
+  /** The rules for recognizing node certificates on the peer listener, or null for a client listener. */
   readonly nodes: NodeCertificates | null
 }
 
@@ -29,7 +32,7 @@ export class KeyWatch {
   private current: KeyMaterial
   readonly settings: TlsSettings
   private readonly log: Logger
-  /** Null for a client listener. */
+  /** The rules for recognizing node certificates, or null for a client listener. */
   private readonly nodes: NodeCertificates | null
   private seen: string
   /** Why the files cannot be used; null if they are in use. */
@@ -37,7 +40,7 @@ export class KeyWatch {
   private checksSinceReading = 0
   private timer: NodeJS.Timeout | null = null
   private warnedMs = 0
-  /** One for each port that presents the certificate. */
+  /** The change callbacks, one for each port that presents the certificate. */
   private readonly users = new Set<() => void>()
 
   private constructor(
@@ -53,7 +56,7 @@ export class KeyWatch {
     this.warnBeforeExpiry()
   }
 
-  /** Rejects with a `MillraceError` that names the setting if the files cannot be used. */
+  /** Loads the key files. If they are unusable, rejects with a `MillraceError` that names the setting. */
   static async open(options: KeyWatchOptions): Promise<KeyWatch> {
     const seen = await fingerprintFiles(options.settings)
     return new KeyWatch(options, { material: await readKeyMaterial(options.settings), seen })
@@ -67,12 +70,12 @@ export class KeyWatch {
     return this.current.certificate
   }
 
-  /** When the first of the certificates that are sent expires, in milliseconds since 1970. */
+  /** The earliest expiry time in the certificate chain, in milliseconds since 1970. */
   get endMs(): number {
     return Math.min(...this.current.chain.map(({ validTo }) => Date.parse(validTo)))
   }
 
-  /** Whether a port presents the certificate. Only then are the files checked. */
+  /** Whether any port presents the certificate. The files are watched only while one does. */
   get isInUse(): boolean {
     return this.users.size > 0
   }
@@ -83,7 +86,7 @@ export class KeyWatch {
     this.timer ??= setInterval(() => void this.check(), intervalMs).unref()
   }
 
-  /** Unregisters `changed`, or all callbacks. */
+  /** Unregisters `changed`, or all callbacks if it is omitted. */
   stop(changed?: () => void): void {
     if (changed === undefined) this.users.clear()
     else this.users.delete(changed)
@@ -125,7 +128,7 @@ export class KeyWatch {
     this.warnBeforeExpiry()
   }
 
-  /** The new keys. Rejects if the current ones must be kept. */
+  /** Reads and validates the new keys. Rejects if the current keys must be kept. */
   private async reload(): Promise<KeyMaterial> {
     const material = await readKeyMaterial(this.settings)
     const problem = await renewalProblem(this.current, material, this.nodes)
@@ -151,7 +154,7 @@ export class KeyWatch {
   }
 }
 
-/** Changes when one of the files was replaced or written. */
+/** Returns a fingerprint that changes when any of the files is replaced or modified. */
 async function fingerprintFiles(settings: TlsSettings): Promise<string> {
   const parts = watchedFiles(settings).map((path) =>
     stat(path).then(

@@ -18,7 +18,7 @@ export interface PeerSecurityDeps {
   readonly limits: HandshakeLimits
 }
 
-/** How a node connects to another one: gRPC's credentials, and options that belong to them. */
+/** The gRPC credentials and matching channel options for connecting to another node. */
 export interface ChannelSecurity {
   readonly credentials: ChannelCredentials
   readonly options: ChannelOptions
@@ -35,7 +35,7 @@ export class PeerSecurity {
     this.deps = deps
   }
 
-  /** A server that passes only the connections of nodes to `accept`. */
+  /** Creates a TLS server that calls `accept` only for connections with a node certificate. */
   createServer(accept: (socket: TLSSocket) => void): Server {
     const { keys, log, settings } = this.deps
     const options = { ALPNProtocols: [HTTP2], requestCert: true, rejectUnauthorized: true }

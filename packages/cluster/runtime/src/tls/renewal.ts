@@ -6,8 +6,8 @@ import { formatSubject } from '@millrace/certificates'
 import type { KeyMaterial } from './key-files.ts'
 
 /**
- * Checks whether peers would accept new keys, because a node must not replace a good certificate by one that locks everyone out. `nodes` is
- * null for a client listener. Returns why they must not replace the current ones, or null if they can.
+ * Returns why peers would reject the new keys, or null if they are safe to use. A node must not replace a working
+ * certificate with one that locks everyone out. `nodes` is null for a client listener.
  */
 export async function renewalProblem(
   current: KeyMaterial,
@@ -25,7 +25,10 @@ export async function renewalProblem(
   )
 }
 
-/** Checks the certificate and its issuer. Further ones may have expired, if the peer can build a chain without them. */
+/**
+ * Checks the validity dates of the certificate and its issuer. The rest of the chain is not checked, because a peer may
+ * be able to build a chain without it.
+ */
 function datesProblem([certificate, ...others]: readonly X509Certificate[]): string | null {
   const problem = dateProblem(certificate as X509Certificate)
   if (problem !== null) return problem
@@ -40,7 +43,7 @@ function dateProblem({ validFrom, validTo, subject }: X509Certificate): string |
   return null
 }
 
-/** The current certificate was sent together with that of its issuer, which the peer may not know. */
+/** Reports a new chain that omits an intermediate CA that the current chain includes. Peers may not know that CA. */
 function issuerProblem(current: readonly X509Certificate[], next: readonly X509Certificate[]): string | null {
   const last = next.at(-1) as X509Certificate
   if (last.checkIssued(last)) return null
@@ -50,7 +53,10 @@ function issuerProblem(current: readonly X509Certificate[], next: readonly X509C
     : `the certificate of its issuer, ${missing.subject.replaceAll('\n', ', ')}, is missing`
 }
 
-/** A host may be dropped from the SANs, but a certificate with none of them is for another machine. */
+/**
+ * Reports a new certificate that covers none of the current hosts, because it must be for another machine. Dropping
+ * only some hosts from the SANs is allowed.
+ */
 function hostProblem(current: X509Certificate, next: X509Certificate, nodes: NodeCertificates | null): string | null {
   if (nodes?.checkHost === false) return null
   const hosts = [...(current.subjectAltName ?? '').matchAll(/(DNS|IP Address):([^,\s*]+)(?=,|$)/g)]
@@ -67,7 +73,10 @@ async function nodeProblem({ certificate, options }: KeyMaterial, nodes: NodeCer
   return rejection === null ? null : `other nodes would reject it: ${rejection}`
 }
 
-/** Runs an in-memory handshake with these keys on both sides, because all nodes trust the same CAs. Returns why one side rejects the other. */
+/**
+ * Runs an in-memory handshake with these keys on both sides, and returns why it fails, or null. This predicts what
+ * peers will do, because all nodes trust the same CAs.
+ */
 function loopbackHandshakeProblem(options: KeyMaterial['options']): Promise<string | null> {
   const [near, far] = duplexPair()
   return new Promise((resolve) => {
@@ -83,7 +92,8 @@ function loopbackHandshakeProblem(options: KeyMaterial['options']): Promise<stri
     })
     client.on('error', failed)
     server.on('tlsClientError', failed)
-    // The client finishes first with TLS 1.3, the server with TLS 1.2. Only then has a side verified the other.
+    // Wait for both sides, because each has verified the other only when it finishes. The client finishes first with
+    // TLS 1.3, and the server with TLS 1.2.
     const verdicts: (string | null)[] = []
     const done = (socket: TLSSocket): void => {
       if (verdicts.push(verdict(socket)) === 2) resolve(verdicts.find((one) => one !== null) ?? null)

@@ -26,7 +26,10 @@ export interface SecureStreamsOptions {
   readonly limits: HandshakeLimits
 }
 
-/** Accepts byte streams over TLS. The node is notified of a connection before its handshake, to limit their number; `opened` follows the handshake. */
+/**
+ * Accepts byte streams over TLS. The node learns of a connection before its handshake, so that it can enforce
+ * connection limits. `opened` is called after the handshake.
+ */
 export class SecureStreams implements Pick<ByteStreams, 'listen'> {
   private readonly options: SecureStreamsOptions
 
@@ -42,7 +45,7 @@ export class SecureStreams implements Pick<ByteStreams, 'listen'> {
     const server = createServer({ ...NO_DELAY, pauseOnConnect: true }, (socket) => {
       const stream = new SecureStream(socket)
       stream.start(accept(stream))
-      // In a later turn, because a connection that is rejected in this one gets no handshake.
+      // Start the handshake in a later turn, so that it is skipped if the node rejects the connection now.
       setImmediate(() => handshakes.begin(socket, (encrypted) => this.encrypted(stream, encrypted)))
     })
     server.maxConnections = maxConnections
@@ -63,7 +66,7 @@ export class SecureStreams implements Pick<ByteStreams, 'listen'> {
 
   private encrypted(stream: SecureStream, socket: TLSSocket): void {
     const { settings, log } = this.options
-    // Not before, so that a client that half-closes during the handshake is closed.
+    // Allow half-open connections only now, so that a client that half-closes during the handshake is disconnected.
     socket.allowHalfOpen = true
     const certificate = settings.clientAuth === 'none' ? undefined : socket.getPeerX509Certificate()
     if (certificate !== undefined && !socket.authorized)
@@ -87,7 +90,10 @@ class SecureStream implements ByteStream {
     this.remote = remoteEndpoint(socket)
   }
 
-  /** Those of the underlying socket. The TLS socket counts a large write as unsent until it completes. */
+  /**
+   * The unsent bytes of the underlying TCP socket. The TLS socket would count all of a large write as unsent until it
+   * completes.
+   */
   get unsentBytes(): number | undefined {
     return countUnsentBytes(this.socket)
   }

@@ -5,7 +5,6 @@ import type { Codec, Compute } from '@millrace/base'
 import { awaitCall, contractCases, withCode } from './contract-case.ts'
 import type { ContractCase, ContractEnv } from './contract-case.ts'
 
-/** The implementation under test. */
 export interface ComputeEnv extends ContractEnv {
   readonly compute: Compute
 }
@@ -70,7 +69,7 @@ function inflate(env: ComputeEnv, codec: Codec, bytes: Uint8Array, limit: number
   return awaitCall(env, (done) => env.compute.inflate(codec, bytes, limit, done))
 }
 
-/** Content that compresses, but not to nothing. */
+/** Returns moderately compressible data. */
 function sample(size: number): Uint8Array {
   return new Uint8Array(size).map((_, at) => ((at * at) >> 7) & 0x3f)
 }

@@ -8,8 +8,8 @@ export interface ContractCase {
 }
 
 /**
- * What a contract needs besides the implementation. `until` waits for a condition, and rejects if it is not met in time. In a simulator it runs the
- * simulation.
+ * The helpers that contract tests need. `until` waits for a condition, and rejects on timeout. In the simulator, it
+ * advances the simulation while it waits.
  */
 export interface ContractEnv {
   until(condition: () => boolean, what: string): Promise<void>
@@ -18,7 +18,8 @@ export interface ContractEnv {
 }
 
 /**
- * Waits until the condition is met, for at most `limitMs` turns of 1 ms. It counts turns, not time, so that a busy machine does not let tests fail.
+ * Polls the condition every millisecond, at most `limitMs` times. Counting polls instead of elapsed time keeps tests
+ * from failing on a busy machine.
  */
 export async function untilReal(condition: () => boolean, what: string, limitMs = 10_000): Promise<void> {
   for (let turn = 0; !condition(); turn++) {

@@ -5,14 +5,14 @@ import { SeededRandom } from '../../src/random.ts'
 import { awaitCall, contractCases, withCode } from './contract-case.ts'
 import type { ContractCase, ContractEnv } from './contract-case.ts'
 
-/** An empty store. Give it pages of a few entries, if it allows that. */
+/** An empty store under test. If its page size is configurable, set it to a few entries. */
 export interface ObjectStoreEnv extends ContractEnv {
   readonly store: ObjectStore
-  /** The store still lists a prefix for a while after its last object was removed. */
+  /** Whether the store keeps listing a prefix for a while after its last object is removed. */
   readonly keepsEmptyPrefixes?: boolean
 }
 
-/** What every `ObjectStore` must do. */
+/** The tests that every implementation of {@link ObjectStore} must pass. */
 export function objectStoreContract(make: () => Promise<ObjectStoreEnv>): ContractCase[] {
   return contractCases(make, CASES)
 }

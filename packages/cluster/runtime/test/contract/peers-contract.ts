@@ -303,7 +303,6 @@ function trackResources(env: PeersEnv): TrackedEnv {
   return { ...env, streams, listeners, end }
 }
 
-/** A handler that records its events. */
 class Recorder implements PeerHandler {
   readonly events: string[] = []
   readonly sums: number[] = []
@@ -379,7 +378,7 @@ async function probe(env: TrackedEnv, to: Address): Promise<string> {
   return seen as unknown as string
 }
 
-/** A view of a larger buffer, as received chunks are. */
+/** Returns the bytes as a view into a larger buffer, like a chunk received from the network. */
 function bytes(content: string): Uint8Array {
   return Buffer.from(`<${content}>`).subarray(1, -1)
 }

@@ -3,7 +3,7 @@ import type { Entry, IoError, RaftStore, RaftStoreFactory, RaftStoreState, RaftW
 import { awaitCall, contractCases, withCode } from './contract-case.ts'
 import type { ContractCase, ContractEnv } from './contract-case.ts'
 
-/** The implementation under test, and a path without a store. */
+/** The implementation under test, and a path at which no store exists yet. */
 export interface RaftStoreEnv extends ContractEnv {
   readonly stores: RaftStoreFactory
   readonly path: string

@@ -3,7 +3,6 @@ import type { Random } from '@millrace/base'
 import { contractCases } from './contract-case.ts'
 import type { ContractCase, ContractEnv } from './contract-case.ts'
 
-/** The implementation under test. */
 export interface RandomEnv extends ContractEnv {
   readonly random: Random
 }

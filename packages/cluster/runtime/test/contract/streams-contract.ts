@@ -201,7 +201,7 @@ const ENDING: Readonly<Record<string, (env: TrackedEnv) => Promise<void>>> = {
   'a side that closes in a callback receives no more data': async (env) => {
     const { near, far } = await pair(env)
     far.onData = () => far.stream?.close()
-    // One byte: more may come in several chunks.
+    // Send a single byte, because a longer write could arrive in several chunks.
     near.stream?.write([bytes('1')])
     await env.until(() => far.closedWhy !== null && near.closedWhy !== null, 'both ends')
     assert.equal(far.text, '1')
@@ -234,7 +234,6 @@ function trackResources(env: StreamsEnv): TrackedEnv {
   return { ...env, streams, listeners, end }
 }
 
-/** A handler that records its events. */
 class Recorder implements ByteHandler {
   readonly events: string[] = []
   stream: ByteStream | null = null
@@ -293,7 +292,7 @@ async function pair(env: TrackedEnv): Promise<{ near: Recorder; far: Recorder; l
   return { near, far, listener }
 }
 
-/** A view of a larger buffer, as received chunks are. */
+/** Returns the bytes as a view into a larger buffer, like a chunk received from the network. */
 function bytes(content: string): Uint8Array {
   return Buffer.from(`<${content}>`).subarray(1, -1)
 }

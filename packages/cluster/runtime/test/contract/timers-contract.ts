@@ -52,7 +52,7 @@ const DELAYS: Readonly<Record<string, (env: TimersEnv) => Promise<void>>> = {
     for (let isSet = false; !isSet;) {
       const sinceUs = clock.monotonicUs()
       const set = [30_000, 10_000, 20_000].map((delayUs) => timers.after(delayUs, () => void order.push(delayUs)))
-      // A process that is interrupted between two calls makes the timers due in another order.
+      // If the process was descheduled while setting the timers, they may fire in a different order, so set them again.
       isSet = clock.monotonicUs() - sinceUs < 5_000
       if (!isSet) for (const timer of set) timer.cancel()
     }
@@ -119,7 +119,7 @@ const TURNS: Readonly<Record<string, (env: TimersEnv) => Promise<void>>> = {
     let rounds = 0
     const again = (): void => {
       rounds++
-      // On a busy machine the timer may be due after the first round.
+      // Always run a second round, because on a busy machine the timer may already have fired after the first.
       if (!over || rounds === 1) timers.endOfTurn(again)
     }
     timers.endOfTurn(again)
@@ -128,7 +128,7 @@ const TURNS: Readonly<Record<string, (env: TimersEnv) => Promise<void>>> = {
   },
 }
 
-/** Waits for some turns, to see that nothing more happens in them. */
+/** Waits a few event loop turns, so that a test can check that nothing more happens. */
 async function turnsPass(timers: Timers, until: ContractEnv['until']): Promise<void> {
   for (let turn = 0; turn < 5; turn++) {
     let done = false

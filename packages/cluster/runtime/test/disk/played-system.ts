@@ -8,11 +8,11 @@ function failure(code: string): NodeJS.ErrnoException {
 }
 
 /**
- * The calls of another system, on real files. Its rules are written down here a second time, from libuv's source, so that a wrong row in `system.ts`
- * shows. It also knows what a power cut would leave.
+ * Emulates the file system calls of another operating system on real files, and tracks what would survive a power loss.
+ * Its rules come from libuv's source, independently of `system.ts`, so that it catches mistakes there.
  */
 export class PlayedSystem {
-  /** By path, the content of a file that has reached the medium, or the names in a directory. */
+  /** What would survive a power loss, by path: a file's content, or a directory's entry names. */
   readonly durable = new Map<string, string>()
   readonly calls: FileCalls
   private readonly name: System['name']
@@ -46,7 +46,7 @@ export class PlayedSystem {
   }
 
   private openNow(path: string, flags: number, mode: number): number {
-    // Windows opens a directory for writing, too.
+    // Windows allows opening a directory for writing. The real system may not, so open it read-only.
     const fd = fs.openSync(path, this.name === 'windows' && isDirectory(path) ? O_RDONLY : flags, mode)
     this.open.set(fd, { path, flags })
     return fd

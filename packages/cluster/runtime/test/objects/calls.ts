@@ -1,6 +1,6 @@
 import type { IoError, ObjectDone, ObjectSource } from '@millrace/base'
 
-/** A call of a store as a promise. */
+/** Wraps an object store call in a promise. */
 export function called<T = unknown>(call: (done: ObjectDone<T>) => unknown): Promise<T> {
   return new Promise((resolve, reject) => call((error, value) => (error === null ? resolve(value) : reject(error))))
 }
@@ -13,7 +13,7 @@ export function outcome(call: (done: ObjectDone<unknown>) => unknown): Promise<s
   )
 }
 
-/** Supplies a piece `count` times, and then continues with `atEnd`. */
+/** Returns an upload source that yields `piece` `count` times, and then calls `atEnd`. */
 export function repeated(
   piece: Uint8Array,
   count: number,

@@ -95,7 +95,7 @@ test('only an old upload is aborted, and it cannot succeed after that', async ()
   await untilReal(() => waiting.length > 0, 'the first piece')
   await called((done) => store.abortUploads('', 3_600_000, done))
   expect(fs.readdirSync(join(root, 'a'))).toHaveLength(1)
-  // The broker that aborts all uploads has an earlier time.
+  // Aborting all uploads must work even from a broker whose clock is behind.
   vi.spyOn(Date, 'now').mockReturnValue(Date.now() - 60_000)
   await called((done) => store.abortUploads('', 0, done))
   waiting[0]?.(null, null)

@@ -199,7 +199,7 @@ test('cancelled and rejected downloads close their sockets', async () => {
       .on('close', () => closed++)
       .writeHead(200, { etag: '"a"' })
       .write('a', () => opened++)
-  // The pool has 50.
+  // Run more rounds than the connection pool has sockets (50), so that a leak would exhaust it.
   for (let round = 0; round < 55; round++) {
     const call = store.get('a', null, () => expect.unreachable())
     expect(await outcome(REQUESTS.range[1])).toBe('EAGAIN')
@@ -239,7 +239,7 @@ test.for(['given', 'default'])('a %s credential provider is asked again after it
 
 test.for(['given', 'default'])('an expired token of a %s provider is replaced within the request', async (kind) => {
   let accessKeyId = 'old'
-  // The SDK's providers for roles have this form.
+  // Mimic the shape of the SDK's credential providers for IAM roles.
   const provider = Object.assign(async () => ({ ...KEYS, accessKeyId }), {
     memoized: true,
     invalidate: () => (accessKeyId = 'new'),

@@ -6,7 +6,7 @@ import { MAX_FRAME_BYTES, SeededRandom } from '../../src/index.ts'
 import { FrameQueue, HIGH_WATER_BYTES } from '../../src/peers/frame-queue.ts'
 import { MessageReader } from '../../src/peers/grpc-messages.ts'
 
-/** What a reader makes of the chunks: messages in hexadecimal digits, and statuses. */
+/** Feeds the chunks to a reader, and returns its messages (in hex) and error statuses. */
 function readAll(chunks: readonly Buffer[]): string[] {
   const found: (Uint8Array | status)[] = []
   const reader = new MessageReader({ message: (bytes) => found.push(bytes), invalid: (code) => found.push(code) })
@@ -62,7 +62,7 @@ describe('the reader of messages', () => {
 })
 
 describe('the queue of frames', () => {
-  /** A queue whose call and stream read a frame only when `writeOne` is called. */
+  /** Creates a queue whose gRPC call and HTTP/2 stream consume a frame only when the test calls `writeOne`. */
   function slowQueue() {
     const sent: string[] = []
     const waiting: (() => void)[] = []

@@ -1,4 +1,5 @@
-// The messages between nodes bypass grpc-js. Here the other side is grpc-js as it comes, or an HTTP/2 server that follows a script.
+// Messages between nodes bypass grpc-js. These tests check that a node interoperates with stock grpc-js and with a
+// scripted HTTP/2 server.
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { connect, constants, createServer, type Http2Stream, type ServerHttp2Stream } from 'node:http2'
@@ -57,7 +58,7 @@ afterEach(async () => {
   for (const cleanUp of cleanUps.splice(0)) await cleanUp()
 })
 
-/** Keeps the frames themselves, so that a later change of their memory would show. */
+/** Stores frames without copying them, so that tests notice if their memory is overwritten later. */
 class Recorder implements PeerHandler {
   readonly frames: Uint8Array[] = []
   isOpen = false
@@ -106,7 +107,7 @@ async function echoingNode(peers: Peers): Promise<{ port: number; far: Recorder 
   return { port: listener.address.port, far }
 }
 
-/** Sends the frames to a node with grpc-js, and returns the answers. */
+/** Sends the frames from a grpc-js client to a node, and returns the responses. */
 async function callWithGrpc(way: typeof PLAIN, options: ChannelOptions = {}): Promise<string[]> {
   const { port, far } = await echoingNode(await way.peers())
   const client = new Client(`127.0.0.1:${port}`, way.client, { 'grpc.ssl_target_name_override': 'node', ...options })
@@ -122,7 +123,7 @@ async function callWithGrpc(way: typeof PLAIN, options: ChannelOptions = {}): Pr
   return digits(answers)
 }
 
-/** Sends the frames twice from a node to a server of grpc-js, before and after the hello, and returns the answers. */
+/** Sends the frames from a node to a grpc-js server, once before the hello and once after. Returns the responses. */
 async function answerWithGrpc(way: typeof PLAIN): Promise<string[]> {
   const server = new Server()
   const echo = (call: ServerDuplexStream<Buffer, Buffer>): void => {
@@ -174,7 +175,7 @@ test('a frame of the control lane does not keep the memory of those that arrived
   await untilReal(() => near.isOpen, 'the hello')
   for (let count = 0; count < 200; count++) stream.send(Buffer.alloc(1000, count))
   await untilReal(() => near.frames.length === 200, 'the frames')
-  // Copies come from the pool of Node's buffers, in which nothing but padding lies between them.
+  // A copied frame comes from Node's buffer pool, so it is 8-byte aligned and its backing buffer is small.
   for (const { byteOffset, buffer } of [...near.frames, ...far.frames])
     expect([byteOffset % 8, buffer.byteLength <= Buffer.poolSize + 64]).toEqual([0, true])
 })
@@ -182,7 +183,7 @@ test('a frame of the control lane does not keep the memory of those that arrived
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(' ', ''), 'hex')
 /** A hello, a frame, and the beginning of another frame. */
 const BEGINNING = hex('0000000002 6869 0000000001 aa 0000000009 bb')
-/** The texts are those of the node's own reader, so they also show that grpc-js is bypassed. */
+/** The expected error messages come from the node's own reader, so they also prove that grpc-js is bypassed. */
 const INVALID = [
   ['too large', '0001000001', status.RESOURCE_EXHAUSTED, 'a message of 16777217 bytes is larger than 16777216'],
   ['compressed', '0100000001 cc', status.INTERNAL, 'a message is compressed, but its stream declares no compression'],
@@ -194,7 +195,7 @@ describe('a node that accepts a stream', () => {
     const session = connect(`http://127.0.0.1:${port}`).on('error', () => {})
     cleanUps.push(() => session.destroy())
     const headers = { ':method': 'POST', 'content-type': 'application/grpc', te: 'trailers' }
-    // A stream of the same connection that grpc-js refuses must not be taken for that of the call.
+    // First open a stream that grpc-js rejects. The node must not mistake it for the stream of the real call.
     session.request({ ...headers, ':path': '/millrace.Peer/Unknown' }).end(BEGINNING)
     const stream = session.request({ ...headers, ':path': PATH }).on('error', () => {})
     stream.resume().write(BEGINNING)

@@ -1,4 +1,5 @@
-// Streams of all lanes share the pool of messages while their connections stall and break. No frame may arrive changed, or change later.
+// Stalls and breaks connections while streams of all lanes share the message buffer pool. No frame may be corrupted,
+// either in transit or after delivery.
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import type { Http2Stream } from 'node:http2'
@@ -14,7 +15,9 @@ import { store, tlsSettings } from '../tls/settings.ts'
 const env = { until: untilReal, end: async () => {} }
 const HOST = '127.0.0.1'
 const LANES: readonly Lane[] = ['control', 'replication', 'bulk']
-/** Few sizes, so that a free buffer is soon taken again. The largest exceeds the flow control window. */
+/**
+ * There are only a few frame sizes, so that freed buffers are soon reused. The largest exceeds the flow control window.
+ */
 const SIZES = [70_000, 9, 131_067, 70_001, 600_000, 65_532, 131_072]
 const FRAMES = 2 * SIZES.length
 
@@ -22,7 +25,10 @@ function frameOf(sender: number, index: number): Buffer {
   return Buffer.alloc(SIZES[(sender + index) % SIZES.length] as number, `${sender}/${index} `)
 }
 
-/** Sends its frames, and checks those of the other end. Their ids differ in the lowest bit. */
+/**
+ * One end of a stream, which sends frames and verifies those it receives. The IDs of the two ends differ only in the
+ * lowest bit.
+ */
 class End implements PeerHandler {
   stream: PeerStream | null = null
   received = 0
@@ -97,7 +103,7 @@ function securePeers(): Promise<Peers> {
   return tls.peers(settings, { isNode: () => true, checkHost: true })
 }
 
-/** A second reader makes that side leave its messages to grpc-js. */
+/** Forces one side to fall back to grpc-js, by attaching a second reader to its HTTP/2 streams. */
 function forceFallback(side: string): void {
   const readToo = (created: unknown): void => {
     const { stream } = created as { stream: Http2Stream }

@@ -1,4 +1,4 @@
-// An echo server, started with a low limit of file descriptors. Prints its port, and ends at any uncaught error.
+// An echo server that runs with a low file descriptor limit. It prints its port, and exits on any uncaught error.
 import { writeSync } from 'node:fs'
 import type { ByteHandler, ByteStream } from '@millrace/base'
 import { TcpStreams } from '../../src/streams/tcp-streams.ts'

@@ -1,4 +1,4 @@
-// Appends to a file up to the file size limit of the process, where the kernel first makes a short write. Prints the result.
+// Appends to a file until the process's file size limit causes a short write. Prints the result.
 import { readFileSync, statSync } from 'node:fs'
 import type { File } from '@millrace/base'
 import { awaitCall, untilReal } from '../contract/contract-case.ts'

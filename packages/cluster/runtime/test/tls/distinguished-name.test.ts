@@ -16,7 +16,7 @@ test('a subject is also read in an encoding that only OpenSSL accepts, so that n
   const at = raw.lastIndexOf(name.raw)
   const longLength = Buffer.of(0x30, 0x85, 0, 0, 0, 0, name.content.length)
   const unusual = Buffer.concat([raw.subarray(0, at), longLength, raw.subarray(at + 2)])
-  // The lengths of the certificate and of its signed part.
+  // Adjust the length fields of the certificate and of its signed part.
   for (const position of [2, 6]) unusual.writeUInt16BE(unusual.readUInt16BE(position) + 5, position)
   expect(formatSubject(new X509Certificate(unusual))).toBe('CN=node-1')
 })

@@ -53,7 +53,10 @@ const connector = {
   },
 } as ByteStreams
 
-/** A socket with TLS reports a full buffer before that of the kernel is full, so it is drained although the other side reads nothing. */
+/**
+ * This contract case does not hold for TLS: the socket reports a full buffer before the kernel's buffer is full, so it
+ * drains even though the other side reads nothing.
+ */
 const DRAINS_LATER = /^a paused side receives nothing/
 
 holdTo(
@@ -89,7 +92,7 @@ afterEach(async () => {
 })
 
 describe('a listener with TLS', () => {
-  /** The connections that are encrypted. */
+  /** The connections that have completed their handshake. */
   let accepted: ByteStream[] = []
   /** All connections, and why they ended. */
   let seen: { readonly stream: ByteStream; end: string | null }[] = []
@@ -213,7 +216,7 @@ describe('a listener with TLS', () => {
     const socket = connectTcp((listener as Listener).address.port, '127.0.0.1').resume()
     let isClosed = false
     socket.on('error', () => {}).on('close', () => (isClosed = true))
-    // The head of a ClientHello of 512 bytes, and then its content.
+    // Send the header of a 512-byte ClientHello, then trickle its content.
     socket.write(Buffer.from('1603010200010001fc0303', 'hex'))
     const dribble = setInterval(() => socket.write('x'), 20)
     await untilReal(() => isClosed, 'the end')
@@ -304,7 +307,7 @@ describe('a listener with TLS', () => {
 })
 
 describe('the port for nodes', () => {
-  /** What a program that is not a node would say of itself. */
+  /** Accepts any certificate as a node's, which lets a test impersonate a node. */
   const everybody: NodeCertificates = { ...nodes, isNode: () => true }
 
   async function listen(certificate = node, accepted = everybody): Promise<void> {

@@ -25,7 +25,7 @@ const nodes: NodeCertificates = { isNode: (subject) => subject === 'CN=node', ch
 
 let files = 0
 
-/** A listener with the good certificate, whose file is then replaced. */
+/** Starts a key watch with the good certificate, then overwrites the certificate file with `content`. */
 async function replace(content: string, of: NodeCertificates | null, change: Partial<TlsSettings> = {}) {
   const [path, trust] = [join(directory, `${++files}.pem`), join(directory, `${files}-trusted.pem`)]
   writeFileSync(path, pem(good))

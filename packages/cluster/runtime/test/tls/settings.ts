@@ -1,6 +1,6 @@
 import type { NamedValue, TlsSettings, TlsStore } from '@millrace/base'
 
-/** Settings as `ssl.PREFIX.KEY`. */
+/** Builds a keystore or truststore configuration, with settings named `ssl.PREFIX.KEY`. */
 export function store(
   prefix: 'keystore' | 'truststore',
   type: TlsStore['type'],

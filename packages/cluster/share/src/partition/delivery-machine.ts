@@ -28,16 +28,16 @@ export interface DeliveryOptions extends SelectionOptions {
   readonly hasDeadLetters: boolean
 }
 
-/** Numbers of records, for metrics. The machines of a broker add to the same object. */
+/** Record counts for metrics. All delivery machines of a broker share one instance. */
 export interface DeliveryCounters {
   acquired: number
   accepted: number
   released: number
   rejected: number
   renewed: number
-  /** Their lock has expired. */
+  /** The number of records whose lock has expired. */
   expired: number
-  /** They have reached the delivery limit. */
+  /** The number of records that have reached the delivery limit. */
   exhausted: number
 }
 
@@ -55,13 +55,19 @@ export interface AcquireRequest<Batch> {
   readonly from: number
 }
 
-/** Decides which member gets which record of a partition, and what becomes of it. When `revision` has changed, `snapshot` is to be stored. */
+/**
+ * Assigns the records of a share partition to members, and tracks their outcomes. The caller must store `snapshot`
+ * whenever `revision` changes.
+ */
 export class DeliveryMachine {
   /** Rises with every change that must be stored. */
   revision = 0
   /** No lock expires before this time. */
   dueMs = Infinity
-  /** The records that have most recently reached the delivery limit without a dead letter. For the caller to report, and to clear. */
+  /**
+   * The records most recently dropped at the delivery limit without a dead letter. The caller reports them and resets
+   * this field.
+   */
   discarded: OffsetRange | null = null
   private readonly runs: Runs
   private readonly counters: DeliveryCounters
@@ -93,7 +99,7 @@ export class DeliveryMachine {
     return this.runs.endOffset
   }
 
-  /** The offset at which the next acquisition has to read; Infinity while the lock limit allows none. */
+  /** The offset from which the next acquisition must read, or Infinity while the lock limit is reached. */
   get nextOffset(): number {
     const { runs } = this
     const run = runs.availableFrom(runs.startOffset)
@@ -101,12 +107,15 @@ export class DeliveryMachine {
     return runs.unfinished < this.options.maxRecordLocks ? runs.endOffset : Infinity
   }
 
-  /** The first available offset at or after `offset`, whatever the lock limit allows. */
+  /** Returns the first available offset at or after `offset`, ignoring the lock limit. */
   availableFrom(offset: number): number {
     return Math.max(offset, this.runs.availableFrom(offset)?.firstOffset ?? this.runs.endOffset)
   }
 
-  /** Existing locks keep their time. Available records that have reached a lowered delivery limit are exhausted. */
+  /**
+   * Applies new settings. Existing locks keep their expiry times. If the delivery limit is lowered, available records
+   * that have reached it become exhausted.
+   */
   configure(options: DeliveryOptions): void {
     this.options = options
     this.runs.updateAll((run) => {
@@ -114,7 +123,7 @@ export class DeliveryMachine {
     })
   }
 
-  /** Locks records of the batches for the member, and archives the offsets between them that have nothing to deliver. */
+  /** Locks records from the batches for the member. Offsets in between that have nothing to deliver are archived. */
   acquire<Batch extends LogBatch>(
     { member, limits, batches, from }: AcquireRequest<Batch>,
     nowMs: number,
@@ -135,7 +144,10 @@ export class DeliveryMachine {
     return selection
   }
 
-  /** Applies all acknowledgements, or none and returns why. They ascend and do not overlap. */
+  /**
+   * Applies all acknowledgements, or applies none and returns an error. Their ranges must be ascending and must not
+   * overlap.
+   */
   acknowledge(member: string, acknowledgements: readonly Acknowledgement[], nowMs: number): ErrorCode {
     const error = this.acknowledgementError(member, acknowledgements)
     if (error !== ErrorCode.NONE) return error
@@ -161,7 +173,7 @@ export class DeliveryMachine {
     this.archiveDeleted()
   }
 
-  /** The member's session has ended. The deliveries still count. */
+  /** Releases all records of a member whose session has ended. Their delivery counts are kept. */
   releaseAll(member: string): void {
     this.runs.updateAll((run) => {
       if (run.state === 'acquired' && run.holder === member) this.apply(run, RELEASE, 0)
@@ -169,7 +181,9 @@ export class DeliveryMachine {
     this.archiveDeleted()
   }
 
-  /** Locks expire only in this call, so an acknowledgement that comes before it is in time. */
+  /**
+   * Expires overdue locks. Locks expire nowhere else, so any acknowledgement that arrives before this call is on time.
+   */
   expire(nowMs: number): void {
     this.dueMs = Infinity
     this.runs.updateAll((run) => {
@@ -183,14 +197,16 @@ export class DeliveryMachine {
     this.archiveDeleted()
   }
 
-  /** The log has no records below this offset any more. Members can still acknowledge those that they hold. */
+  /**
+   * Handles the deletion of the records below `logStart`. Members can still acknowledge deleted records that they hold.
+   */
   advanceLogStart(logStart: number): void {
     if (logStart <= this.logStart) return
     this.logStart = logStart
     this.archiveDeleted()
   }
 
-  /** The first runs of records that wait for their dead letters. */
+  /** Returns up to `maxRuns` runs of records whose dead letters are still to be written. */
   undeliverable(maxRuns: number): UndeliverableRecords[] {
     const found: UndeliverableRecords[] = []
     for (const { firstOffset, lastOffset, deliveryCount, state } of this.runs.all) {
@@ -201,7 +217,7 @@ export class DeliveryMachine {
     return found
   }
 
-  /** The dead letters of these records are committed. */
+  /** Archives these records, once their dead letters are committed. */
   archived(range: OffsetRange): void {
     this.runs.update(range, (run) => {
       if (isArchiving(run)) this.archive(run)

@@ -1,6 +1,9 @@
 import { assert, firstIndex } from '@millrace/base'
 
-/** `acknowledged` and `archived` are finished. `rejected` and `exhausted` wait for their dead letter: Kafka calls both "archiving". */
+/**
+ * The state of a record. `acknowledged` and `archived` are final. `rejected` and `exhausted` records are waiting for
+ * their dead letters, which Kafka calls "archiving".
+ */
 export type RecordState = 'available' | 'acquired' | 'rejected' | 'exhausted' | 'acknowledged' | 'archived'
 
 export interface OffsetRange {
@@ -14,7 +17,7 @@ export interface Run {
   lastOffset: number
   state: RecordState
   deliveryCount: number
-  /** How many records the last delivery of these had. */
+  /** The total number of records in the last delivery that included this run. */
   deliverySize: number
   /** The member that holds the lock, and when it expires. Meaningful only while the records are acquired. */
   holder: string
@@ -36,9 +39,11 @@ export const isFinished = ({ state }: Run): boolean => state === 'acknowledged' 
 export const isArchiving = ({ state }: Run): boolean => state === 'rejected' || state === 'exhausted'
 
 /**
- * The in-flight records of a share partition: runs that cover `[startOffset, endOffset)` without holes. The first run is never finished, and
- * records from `endOffset` on are available and were never delivered. Finished neighbours always merge, so there are at most twice as many runs
- * as unfinished records, however far the end is from the start.
+ * The in-flight records of a share partition, as runs that cover `[startOffset, endOffset)` without holes. Records from
+ * `endOffset` on are available and were never delivered.
+ *
+ * The first run is never finished, and adjacent finished runs always merge. So there are at most twice as many runs as
+ * unfinished records, however wide the range is.
  */
 export class Runs {
   startOffset: number
@@ -60,7 +65,7 @@ export class Runs {
     return this.endOffset - this.startOffset - this.counts.finished
   }
 
-  /** Leaves out records that were never delivered. */
+  /** Counts the unfinished records by state and delivery count, excluding those that were never delivered. */
   tally(): DeliveryTally[] {
     const tallies = new Map<string, DeliveryTally>()
     for (const run of this.list) {
@@ -94,7 +99,10 @@ export class Runs {
     }
   }
 
-  /** Calls `change` with the runs of exactly this range, as far as it is at or after the start. `change` must not alter their offsets. */
+  /**
+   * Splits the runs at the bounds of `range`, and calls `change` for each run inside. Offsets below the start offset
+   * are ignored. `change` must not alter a run's offsets.
+   */
   update(range: OffsetRange, change: (run: Run) => void): void {
     const first = Math.max(range.firstOffset, this.startOffset)
     if (first > range.lastOffset) return
@@ -131,7 +139,7 @@ export class Runs {
       assert(recounted.counts[state] === this.counts[state], 'a count of in-flight records is wrong')
   }
 
-  /** The index of the run that has `offset`, or else of the next one. */
+  /** Returns the index of the run that contains `offset`, or else of the next run. */
   private indexOf(offset: number): number {
     const { list } = this
     return firstIndex(list.length, (index) => (list[index] as Run).lastOffset >= offset)
@@ -190,7 +198,10 @@ export class Runs {
   }
 }
 
-/** Extends `run` by the run after it, if nothing depends on their differences. A mix of finished records counts as archived. */
+/**
+ * Merges `next` into `run` if they differ in nothing that matters. A mix of acknowledged and archived records becomes
+ * archived.
+ */
 function tryMerge(run: Run, next: Run): boolean {
   if (isFinished(run) && isFinished(next)) {
     if (run.state !== next.state) run.state = 'archived'

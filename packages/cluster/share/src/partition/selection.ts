@@ -3,12 +3,12 @@ import type { AcquiredRange } from '../types.ts'
 import type { OffsetRange, Run, Runs } from './runs.ts'
 
 /**
- * A batch is completed beyond the lock limit only up to this many unfinished records. Their state must fit into one record of
- * `__share_group_state`, whatever a client acknowledges.
+ * The hard limit on unfinished records, which holds even when a fetch exceeds the lock limit to complete a batch. Their
+ * state must fit into one record of `__share_group_state`, whatever a client acknowledges.
  */
 const MAX_UNFINISHED_RECORDS = 20_000
 
-/** A batch of the log, as far as delivery depends on it. */
+/** The properties of a log batch that matter for delivery. */
 export interface LogBatch extends OffsetRange {
   readonly bytes: number
   /** False for control batches, batches without records, and aborted ones under `read_committed`. */
@@ -18,7 +18,7 @@ export interface LogBatch extends OffsetRange {
 /** How much one fetch may acquire. */
 export interface AcquireLimits {
   readonly maxRecords: number
-  /** The first batch is returned even if it is larger. */
+  /** The size limit of a fetch. The first batch is returned even if it is larger. */
   readonly maxBytes: number
   /** Whether `maxRecords` also applies inside a batch (acquire mode 1). */
   readonly isRecordLimit: boolean
@@ -35,14 +35,14 @@ type MutableRange = { -readonly [Key in keyof AcquiredRange]: AcquiredRange[Key]
 export class Selection<Batch extends LogBatch> {
   /** The records to deliver, with the delivery count that they will have. */
   readonly ranges: MutableRange[] = []
-  /** The batches that have them. */
+  /** The batches that contain the selected records. */
   readonly batches: Batch[] = []
   /** Available offsets that have no record to deliver. */
   readonly skipped: MutableRange[] = []
   records = 0
   private bytes = 0
   private newRecords = 0
-  /** The delivery count of the selected records if they are near the limit, and 0 if they are not. */
+  /** The delivery count of the selected records if they are near the delivery limit, and 0 otherwise. */
   private suspectCount = 0
   private readonly runs: Runs
   private readonly options: SelectionOptions
@@ -54,7 +54,10 @@ export class Selection<Batch extends LogBatch> {
     this.limits = limits
   }
 
-  /** Selects from `from` on. Offsets between `from` and the first batch are not in the log. */
+  /**
+   * Selects records starting at offset `from`. Offsets between `from` and the first batch are treated as missing from
+   * the log.
+   */
   select(batches: readonly Batch[], from: number): void {
     const { runs } = this
     let index = firstIndex(batches.length, (each) => (batches[each] as Batch).lastOffset >= from)
@@ -72,7 +75,10 @@ export class Selection<Batch extends LogBatch> {
     }
   }
 
-  /** Takes as many of these records as the limits allow, and returns whether that was all. `run` is undefined for new records. */
+  /**
+   * Selects as many of these records as the limits allow, and returns whether all fit. `run` is undefined for records
+   * that were never delivered.
+   */
   private take(batch: Batch, run: Run | undefined, firstOffset: number, lastOffset: number): boolean {
     const isNewBatch = batch !== this.batches.at(-1)
     if (isNewBatch && !this.hasCapacityFor(batch)) return false
@@ -105,8 +111,9 @@ export class Selection<Batch extends LogBatch> {
   }
 
   /**
-   * A record that kills its consumer uses up the attempts of all records that are delivered with it. So records near the limit are delivered
-   * apart from others, half as many at a time as before, and alone in their last attempt.
+   * Returns how many records of this run the delivery may include. A poison record uses up the attempts of every record
+   * delivered with it. So records near the delivery limit are isolated: each attempt delivers half as many, and the
+   * last delivers them one at a time.
    */
   private redeliveryCapacity(run: Run): number {
     if (!this.isSuspect(run)) return this.suspectCount > 0 ? 0 : Infinity

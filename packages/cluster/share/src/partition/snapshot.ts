@@ -1,12 +1,14 @@
 import type { ShareState, StateBatch } from '../types.ts'
 import { rangeLength, type RecordState, Runs } from './runs.ts'
 
-/** What is stored of a share partition's records. */
+/** The persisted delivery state of a share partition. */
 export type DeliverySnapshot = Omit<ShareState, 'stateEpoch'>
 
 const MAX_INT32 = 2 ** 31 - 1
 
-/** Kafka's numbers of the states. Locks are not stored: an acquired record is stored as it was before. */
+/**
+ * Kafka's numeric codes for the record states. Locks are not persisted, so an acquired record is stored as available.
+ */
 const STORED: Readonly<Record<RecordState, number>> = {
   available: 0,
   acquired: 0,
@@ -16,7 +18,7 @@ const STORED: Readonly<Record<RecordState, number>> = {
   archived: 4,
 }
 
-/** Records that were never delivered are left out. */
+/** Converts the runs to their stored form, omitting records that were never delivered. */
 export function toSnapshot(runs: Runs): DeliverySnapshot {
   const batches: { -readonly [Key in keyof StateBatch]: number }[] = []
   for (const { firstOffset, lastOffset, state, deliveryCount: count } of runs.all) {
@@ -31,7 +33,10 @@ export function toSnapshot(runs: Runs): DeliverySnapshot {
   return { startOffset: runs.startOffset, deliveryCompleteCount: Math.min(MAX_INT32, runs.counts.finished), batches }
 }
 
-/** Why a record is being archived is not stored, so it is inferred from the delivery count. */
+/**
+ * Rebuilds the runs from a snapshot. Snapshots do not distinguish rejected from exhausted records, so that is inferred
+ * from the delivery count.
+ */
 export function restoreRuns({ startOffset, batches }: DeliverySnapshot, deliveryCountLimit: number): Runs {
   const runs = new Runs(startOffset)
   for (const batch of batches)
@@ -50,7 +55,10 @@ function toRecordState({ deliveryState, deliveryCount }: StateBatch, deliveryCou
   return deliveryCount >= deliveryCountLimit ? 'exhausted' : 'rejected'
 }
 
-/** Forgets the offsets from `endOffset` on, because the log has lost their records. Returns `snapshot` itself if it has none of them. */
+/**
+ * Drops the state of offsets from `endOffset` on, after the log has lost those records. Returns the same `snapshot` if
+ * there is nothing to drop.
+ */
 export function truncateSnapshot(snapshot: DeliverySnapshot, endOffset: number): DeliverySnapshot {
   const { startOffset, batches } = snapshot
   if (startOffset <= endOffset && batches.every(({ lastOffset }) => lastOffset < endOffset)) return snapshot

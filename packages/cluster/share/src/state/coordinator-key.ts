@@ -1,6 +1,6 @@
 import type { SharePartitionKey } from '../types.ts'
 
-/** Identifies a share partition, as in Kafka. A group ID may contain colons, but the other two parts do not, so no two keys are equal. */
+/** Returns Kafka's key for a share partition. Keys are unambiguous, because only the group ID can contain colons. */
 export function coordinatorKey({ groupId, topicId, partition }: SharePartitionKey): string {
   return `${groupId}:${topicId}:${partition}`
 }

@@ -1,7 +1,7 @@
 import { array, int16, int32, int64, int8, string, struct, type TypeOf, uuid } from '@millrace/codec'
 import { stateBatches } from './snapshot-record.ts'
 
-/** What can be done with the state of a share partition. Brokers send these numbers to each other. */
+/** The actions on a share partition's state. These numbers are part of the protocol between brokers. */
 export const StateAction = { create: 0, reset: 1, delete: 2, summary: 3, read: 4, write: 5, restore: 6 } as const
 
 const stateFields = {

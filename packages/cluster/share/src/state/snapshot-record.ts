@@ -38,10 +38,10 @@ const VALUE = message({
   versions: [0, 0],
   flexible: 0,
   fields: {
-    /** Counts the snapshots of the key. */
+    /** A counter of the snapshots written for this key. */
     snapshotEpoch: int32,
     stateEpoch: int32,
-    /** The latest leader epoch of the partition that has read or written the state; -1 if none has. */
+    /** The latest leader epoch in which the partition leader read or wrote the state, or -1 if none has. */
     leaderEpoch: int32,
     startOffset: int64,
     createTimestamp: int64,

@@ -18,7 +18,7 @@ import {
 
 /** Operations that are applied in order. The reply has a result for each. */
 export interface StateRequest {
-  /** The reply waits for all earlier records with this ID. */
+  /** The ordering key: the reply waits for all earlier records that were written with the same ID. */
   readonly id: string
   readonly operations: readonly StateOperation[]
   readonly reply: Reply<readonly StateResult[]>
@@ -122,9 +122,12 @@ export class StateShard implements CoordinatorMachine<StateRequest> {
     }
   }
 
-  /** The state epoch is random, so that a leader that remembers a deleted state cannot write to its successor. */
+  /**
+   * Creates the initial state. Its state epoch is random, so that a leader that still holds a deleted state cannot
+   * overwrite the new one.
+   */
   private createSnapshot({ topicId, startOffset }: StateOperation, wallMs: number): ShareSnapshot | ErrorCode {
-    // This broker may not know a new topic yet, and would remove its state again.
+    // The topic may be too new for this broker, which would then remove the state as orphaned. Make the caller retry.
     if (!this.host.hasTopic(topicId)) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     const stateEpoch = this.host.randomBelow(EPOCHS)
     return { ...NO_STATE, stateEpoch, startOffset, snapshotEpoch: 0, createTimestamp: wallMs, writeTimestamp: wallMs }
@@ -132,7 +135,8 @@ export class StateShard implements CoordinatorMachine<StateRequest> {
 
   private restored(operation: StateOperation, wallMs: number): ShareSnapshot | ErrorCode {
     const { leaderEpoch, deliveryCompleteCount, batches } = operation
-    // A broker that has not seen the deletion yet would remove the state when it does.
+    // Make the caller retry until this broker has seen the undelete. Otherwise it could see the earlier deletion
+    // afterwards, and remove the restored state.
     if (this.host.incarnation(operation.topicId) <= leaderEpoch) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     const created = this.createSnapshot(operation, wallMs)
     return typeof created === 'number' ? created : { ...created, leaderEpoch, deliveryCompleteCount, batches }
@@ -149,13 +153,19 @@ export class StateShard implements CoordinatorMachine<StateRequest> {
   }
 }
 
-/** The new start offset does not come from a leader, so the state has no leader epoch. The state epoch fences earlier writes. */
+/**
+ * Resets the start offset, and bumps the state epoch to fence earlier writes. The new state has no leader epoch,
+ * because the reset does not come from a leader.
+ */
 function reset(before: ShareSnapshot, { startOffset }: StateOperation, wallMs: number): ShareSnapshot {
   const stateEpoch = (before.stateEpoch + 1) % EPOCHS
   return { ...nextSnapshot(before, wallMs), ...NO_STATE, stateEpoch, startOffset }
 }
 
-/** A read writes a record even in the same leader epoch: its commit proves that no other coordinator has a newer state. */
+/**
+ * Applies a leader's read or write. Even a read in the same leader epoch appends a record, because its commit proves
+ * that no other coordinator has a newer state.
+ */
 function applyLeaderOperation(
   before: ShareSnapshot,
   operation: StateOperation,

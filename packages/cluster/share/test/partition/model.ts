@@ -18,7 +18,7 @@ export function offsetsOf({ firstOffset, lastOffset }: OffsetRange): number[] {
   return Array.from({ length: lastOffset - firstOffset + 1 }, (_, at) => firstOffset + at)
 }
 
-/** The rules of delivery, with one object for each offset of the log. */
+/** A simple reference model of delivery that keeps one object per offset. */
 export class Model {
   readonly records: ModelRecord[] = []
   readonly counters = deliveryCounters()
@@ -42,7 +42,7 @@ export class Model {
     return this.inState('acquired').filter(({ holder }) => holder === member)
   }
 
-  /** Locks the lowest `count` available records of the range, and archives undeliverable offsets up to the first record that it leaves. */
+  /** Locks the first `count` available records in the range, and archives the undeliverable offsets that it passes. */
   acquire(member: string, { count, ...range }: OffsetRange & { count: number }, nowMs: number): ModelRecord[] {
     const taken: ModelRecord[] = []
     for (const record of this.records.slice(range.firstOffset, range.lastOffset + 1)) {
@@ -87,7 +87,7 @@ export class Model {
     for (const record of records) Object.assign(record, { state: 'available', deliveries: record.deliveries - 1 })
   }
 
-  /** No record stays available at the delivery limit or below the log start. */
+  /** Ensures that no record stays available once it is at the delivery limit or below the log start. */
   settle(): void {
     for (const record of this.inState('available'))
       if (record.deliveries >= this.options.deliveryCountLimit) this.abandon(record, 'exhausted')

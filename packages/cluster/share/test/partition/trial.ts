@@ -48,7 +48,7 @@ export class Trial {
     this.check()
   }
 
-  /** One member accepts all that it gets. Each round has to finish a record. */
+  /** Drains the partition with one member that accepts every record. Each round must finish at least one record. */
   drain(): void {
     this.pass(10_000)
     this.check()
@@ -67,7 +67,7 @@ export class Trial {
 
   private produce(): void {
     const { model, random } = this
-    // Compaction may have removed the offsets before a batch.
+    // Sometimes leave a gap before the batch, as compaction would.
     if (random.below(8) === 0) model.append(1 + random.below(3), false)
     const [firstOffset, count, isDeliverable] = [model.records.length, 1 + random.below(8), random.below(6) > 0]
     this.log.push({ firstOffset, lastOffset: firstOffset + count - 1, bytes: 10 * count, isDeliverable })
@@ -98,7 +98,7 @@ export class Trial {
   private checkLimits(limits: AcquireLimits, taken: readonly ModelRecord[], batches: readonly LogBatch[]): void {
     const { deliveryCountLimit } = this.model.options
     const bytes = batches.reduce((sum, batch) => sum + batch.bytes, 0)
-    // Mode 0 may exceed the limits on records, but only within its last batch.
+    // Acquire mode 0 may exceed the record limits, but only to complete its last batch.
     const limited = taken.filter(({ offset }) => limits.isRecordLimit || offset <= (batches.at(-1)?.firstOffset ?? 0))
     const isLastAttempt = taken.some(({ deliveries }) => deliveries > 2 && deliveries === deliveryCountLimit)
     assert.ok(limited.length <= limits.maxRecords)
@@ -106,7 +106,10 @@ export class Trial {
     assert.ok(batches.length <= 1 || bytes <= limits.maxBytes)
   }
 
-  /** Most acknowledgements name records that the member holds. Some reach beyond them, or come from another member. */
+  /**
+   * Sends a random acknowledgement. Most cover records that the member holds, but some exceed that range or come from
+   * the wrong member.
+   */
   private acknowledge(member: string): void {
     const held = this.model.heldBy(this.random.below(10) === 0 ? this.pick(MEMBERS) : member)
     const type = (): number => this.pick([ACCEPT, ACCEPT, RELEASE, RELEASE, RELEASE, RELEASE, REJECT, RENEW, GAP])
@@ -225,7 +228,7 @@ export class Trial {
   }
 }
 
-/** A lock is not stored, and nothing depends on the delivery count of a finished record. */
+/** Describes a record as it would be stored: without its lock, and without a delivery count if it is finished. */
 function asStored({ state, deliveries }: Pick<ModelRecord, 'state' | 'deliveries'>): string {
   if (state === 'finished') return state
   return state === 'acquired' ? `available ${deliveries - 1}` : `${state} ${deliveries}`

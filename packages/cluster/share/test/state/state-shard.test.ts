@@ -114,7 +114,7 @@ test('the state of a deleted topic is removed, also if the topic was deleted whi
   }
 })
 
-/** What a share partition should have. Every create and reset begins another `incarnation`. */
+/** The expected state of a share partition. Each create or reset starts a new `incarnation`. */
 interface Expected extends Pick<StateResult, 'leaderEpoch' | 'startOffset' | 'batches'> {
   readonly incarnation: number
 }

@@ -24,12 +24,13 @@ import type { OffsetMap } from './offset-map.ts'
 import type { CompactedTransactions } from './transactions.ts'
 
 /**
- * Tombstones with a later delete horizon are kept forever, without a horizon. It must fit into the header, and so must its difference to any
- * timestamp, for clients that calculate with doubles.
+ * The largest delete horizon that is stored. It must fit into the batch header, and its distance from any timestamp
+ * must be exact for clients that use doubles. Tombstones that would need a later horizon get none, and are kept
+ * forever.
  */
 const LATEST_HORIZON = 2 ** 52
 
-/** Adds the keys of the dirty part to the map until it is full. */
+/** Adds the keys in the dirty part of a log to the offset map, until the map is full. */
 export class OffsetMapBuilder implements BatchVisitor {
   full = false
   private readonly map: OffsetMap
@@ -90,7 +91,6 @@ export class OffsetMapBuilder implements BatchVisitor {
 /** The retention criteria of a compaction pass, and the callbacks that receive its batches. */
 export interface CleanerOptions {
   readonly map: OffsetMap
-  /** Milliseconds. */
   readonly nowMs: number
   readonly clock?: TombstoneClock | undefined
   readonly deleteRetentionMs: number
@@ -99,7 +99,9 @@ export interface CleanerOptions {
   readonly hasUnread: boolean
   /** Tombstones and transaction markers from this offset on are retained. */
   purgeLimit(): number
-  /** Whether the batch that ends with `last` is the producer's last one. Its header must be retained. */
+  /**
+   * Whether the batch that ends at offset `last` is the producer's latest, in which case its header must be retained.
+   */
   keepsProducer(producer: number, last: number): boolean
   /** Called with a retained batch, unchanged or with fewer records. */
   kept(batch: Uint8Array, changed: boolean): void
@@ -110,12 +112,15 @@ export interface CleanerOptions {
 /** Keeps the latest record of each key, and tombstones until `delete.retention.ms` has passed. */
 export class BatchCleaner implements BatchVisitor {
   readonly full = false
-  /** A batch was kept without reading its records. Tombstones after it must be retained, because they may delete one of those records. */
+  /**
+   * Whether a batch was kept without reading its records. If so, later tombstones must be retained, because they may
+   * delete one of those records.
+   */
   hasUnread: boolean
   /** The offset after the last tombstone or transaction marker that was removed; 0 if none was. */
   purgedEnd = 0
   private readonly options: CleanerOptions
-  /** Whether the current batch was repaired, so that it differs from the file even if all of it is retained. */
+  /** Whether the current batch was repaired. If so, it counts as changed even if all its records are retained. */
   private repaired = false
 
   constructor(options: CleanerOptions) {
@@ -209,7 +214,7 @@ export class RecordCleaner {
   private readonly batch: Uint8Array
   private readonly filter: RecordFilter
   private readonly dropsTombstones: boolean
-  /** The delete horizon for a batch that has none yet; null if its tombstones must be kept without one. */
+  /** The delete horizon to set on a batch that has none yet, or null if its tombstones must not get one. */
   private readonly horizon: number | null
   private tombstones = 0
 
@@ -220,7 +225,8 @@ export class RecordCleaner {
     const hasHorizon = hasDeleteHorizon(batch, 0)
     const isExpired = hasHorizon && this.hasPassed(baseTimestamp(batch, 0))
     this.dropsTombstones = isExpired && !hasUnread && lastOffset(batch, 0) < options.purgeLimit()
-    // If the map ends inside the batch, older records with the keys of its tombstones may remain.
+    // Set no horizon if the offset map ends inside this batch, because older records that its tombstones delete may
+    // still exist.
     const maySetHorizon = !hasHorizon && !hasUnread && lastOffset(batch, 0) <= options.map.latest
     this.horizon = maySetHorizon ? this.horizonFrom(options.nowMs + options.deleteRetentionMs) : null
   }
@@ -256,7 +262,7 @@ export class RecordCleaner {
     return false
   }
 
-  /** The batch of the remaining records: the same object if all remain, null if none does. */
+  /** Returns a batch with the retained records: the original if all are retained, or null if none are. */
   retainedBatch(): Uint8Array | null {
     const { batch, filter } = this
     if (filter.count === 0) return null
@@ -270,8 +276,9 @@ export class RecordCleaner {
 }
 
 /**
- * The header of a batch. Its base timestamp is that of the newest record that the batch had, from which crash recovery takes the age
- * of the producer. There is no max timestamp, because a search by timestamp would look for that record.
+ * Returns a header-only copy of a batch. Its base timestamp is set to that of the newest record, so that crash recovery
+ * knows the producer's age. Its max timestamp is cleared, so that timestamp searches do not look for the removed
+ * records.
  */
 function withoutRecords(batch: Uint8Array): Uint8Array {
   const nothing = new Uint8Array(0)
@@ -285,7 +292,7 @@ function withoutRecords(batch: Uint8Array): Uint8Array {
   return assembleBatch(encoded, nothing, { ...readBatchOptions(batch), deleteHorizon: false })
 }
 
-/** Returns null if the records are invalid. Such a batch is kept as it is. */
+/** Returns the result of `run`, or null if it finds invalid records. Such a batch is kept unchanged. */
 function unlessInvalid(run: () => boolean): boolean | null {
   try {
     return run()

@@ -26,7 +26,10 @@ export class CompactedFile {
     this.add(batch)
   }
 
-  /** Replaces a batch by a gap. Adjacent gaps are merged, unless their leader epochs differ: the start of an epoch must stay known. */
+  /**
+   * Replaces a batch with a gap. Adjacent gaps are merged only within a leader epoch, to preserve where each epoch
+   * starts.
+   */
   discard(batch: Uint8Array): void {
     const { gap } = this
     const epoch = leaderEpoch(batch, 0)

@@ -16,9 +16,12 @@ export class Compactor {
   private throttler: Throttler | null = null
   /** Logs whose compaction failed since the last call of `run`. The next call retries them. */
   private readonly failed = new Set<SegmentedLog>()
-  /** The logs that have had their pass in this round. */
+  /** The logs that have already been compacted in this round. */
   private served = new WeakSet<SegmentedLog>()
-  /** Logs roll once for each call of `run`, and not after each pass: records with old timestamps are overdue at once. */
+  /**
+   * Allows rolling overdue segments once per `run` call, and not after every pass. Records with old timestamps are
+   * overdue immediately, so they would cause constant rolls.
+   */
   private mayRoll = false
   private readonly pauses = new Set<{ readonly log: SegmentedLog }>()
   private ended = false
@@ -29,7 +32,7 @@ export class Compactor {
     this.logs = logs
   }
 
-  /** The new rate also applies to a running compaction. */
+  /** Compacts the logs that need it. The new rate limit also applies to a compaction that is already running. */
   run(settings: CompactionSettings): void {
     this.throttler?.setRate(settings.bytesPerSecond)
     this.mayRoll = true
@@ -37,14 +40,14 @@ export class Compactor {
     if (this.throttler === null && !this.ended) this.begin(settings)
   }
 
-  /** Begins no pass of this log until the returned function is called. */
+  /** Prevents new compaction passes on this log until the returned function is called. */
   pause(log: SegmentedLog): () => void {
     const pause = { log }
     this.pauses.add(pause)
     return () => void this.pauses.delete(pause)
   }
 
-  /** Stops. Calls `done` asynchronously, after the running pass. */
+  /** Stops the compactor. Calls `done` asynchronously, once the running pass has ended. */
   end(done: () => void): void {
     this.ended = true
     if (this.throttler === null) return void this.deps.world.timers.after(0, done)
@@ -65,13 +68,13 @@ export class Compactor {
     yield* readAges(this.logs())
   }
 
-  /** Rolls the overdue segments that no append has rolled. */
+  /** Rolls active segments that have exceeded `max.compaction.lag.ms` without an append to trigger the roll. */
   private *rollOverdue(settings: CompactionSettings): Steps {
     this.mayRoll = false
     const { world, journal, space } = this.deps
     for (const log of this.logs()) {
       if (!hasMaxLag(log) || this.ended || space.full) continue
-      // A crash may have prevented the erasure after the last pass.
+      // Journal files from the previous process may still hold compacted values, if it crashed before erasing them.
       if (journal?.hasInheritedFiles === true) journal.eraseSoon()
       const isDue = isRollDue(log, settings.nowMs?.() ?? world.clock.wallMs())
       const error = isDue ? tryIo(() => log.rollEmpty(world.clock.wallMs())) : null
@@ -101,7 +104,10 @@ export class Compactor {
     })
   }
 
-  /** Each log gets one pass per round, so that logs which are always dirtier or always fail cannot starve others. */
+  /**
+   * Picks the next log to compact. Each log gets one pass per round, so that a log that is always dirtiest or always
+   * fails cannot starve the others.
+   */
   private takeNext(plans: readonly CompactionPlan[]): CompactionPlan | undefined {
     const paused = new Set(Array.from(this.pauses, ({ log }) => log))
     const ready = plans.filter(({ log }) => !this.failed.has(log) && !paused.has(log))
@@ -111,7 +117,10 @@ export class Compactor {
     return plan
   }
 
-  /** Makes the journal drop the log's records first. Otherwise a replay after a crash would restore records that the pass removes. */
+  /**
+   * Makes the journal drop the log's records before a pass. Otherwise a replay after a crash would restore records that
+   * the pass removes.
+   */
   private releaseJournalRecords({ log, end }: CompactionPlan, done: Done<void>): void {
     const { journal } = this.deps
     if (journal === null || !log.offsets.mayReplayBelow(end)) return done(null)

@@ -1,7 +1,7 @@
 import type { Random } from '@millrace/base'
 import { sipHash } from './siphash.ts'
 
-/** A digest of four 32-bit words, and an offset. */
+/** Each slot holds a key digest (four 32-bit words) and an offset. */
 const SLOT_BYTES = 24
 const LOAD = 0.75
 const MIN_SLOTS = 16
@@ -16,7 +16,7 @@ export class OffsetMap {
   count = 0
   private readonly slots: number
   private readonly digests: Int32Array
-  /** Offset + 1; 0 where the slot is free. */
+  /** Each slot's offset plus one, so that 0 marks a free slot. */
   private readonly offsets: Float64Array
   private readonly digest = new Int32Array(4)
   private readonly secret = new Int32Array(4)
@@ -51,7 +51,7 @@ export class OffsetMap {
     return (this.offsets[this.find(key)] as number) - 1
   }
 
-  /** The slot of the key, or the free slot for it. */
+  /** Returns the slot that holds the key, or else the free slot where it belongs. */
   private find(key: Uint8Array): number {
     const { digests, offsets, digest, slots } = this
     sipHash(this.secret, key, digest)

@@ -12,7 +12,6 @@ import { OffsetMap } from './offset-map.ts'
 import { abortSwap, swapIn } from './swap.ts'
 import { CompactedTransactions } from './transactions.ts'
 
-/** The result of a pass. */
 export interface PassStats {
   /** The segments that were replaced, and their size. */
   readonly segments: number
@@ -21,24 +20,25 @@ export interface PassStats {
 }
 
 /**
- * Compacts one log. First adds the keys of the dirty part to the map. Then rewrites the segments from the log start to the end of the map,
- * one group at a time. Each group is replaced before the next one begins, so that older records of a key are deleted from the disk before
- * its tombstone is. Stops at once if the log is truncated, closed or quarantined.
+ * One compaction pass over a log. It first builds the offset map from the dirty part. Then it rewrites the segments
+ * from the log start to the end of the map, one group at a time. Each group is swapped in before the next starts, so
+ * that a key's old records leave the disk before its tombstone does. The pass stops at once if the log is truncated,
+ * closed or quarantined.
  *
- * Retention can remove the oldest segments at any time. The current group then restarts with the remaining ones. Otherwise the
- * pass would continue past records that it has not cleaned, and remove the tombstones and the transaction markers that belong to them.
+ * Retention can delete the oldest segments at any time. The current group then restarts with its remaining segments.
+ * Skipping them would leave their records uncleaned, while the pass went on to remove their tombstones and transaction
+ * markers.
  */
 export class CompactionPass {
   private readonly plan: CompactionPlan
   private readonly throttler: Throttler
   private readonly map: OffsetMap
-  /** The state that replaced groups carry over to the next ones. */
+  /** The transaction state, carried from one segment group to the next. */
   private transactions: CompactedTransactions
   private hasUnread = false
   private readonly generation: number
   private readonly nowMs: number
   private readonly clock: TombstoneClock | undefined
-  /** The result so far. */
   readonly stats: { -readonly [Field in keyof PassStats]: PassStats[Field] } = {
     segments: 0,
     bytesBefore: 0,
@@ -63,10 +63,10 @@ export class CompactionPass {
     this.clock = clock
   }
 
-  /** Fails with ECLOSED if it was cancelled, and with `CorruptLogError` if the log is damaged. */
+  /** Runs the pass. Fails with ECLOSED if it is cancelled, and with `CorruptLogError` if the log is damaged. */
   run(done: Done<void>): void {
     const steps = [
-      // After a crash, this compares the files with what they were before it.
+      // Run the pending end-of-log check first, because it must see the files before compaction replaces them.
       (ended: Done<void>) => this.plan.log.reader.checkEnd(ended),
       (ended: Done<void>) => (this.alive() ? this.plan.log.marks.raiseCompaction(this.plan.end, ended) : ended(null)),
       (ended: Done<void>) => this.buildOffsetMap(ended),
@@ -86,7 +86,7 @@ export class CompactionPass {
   private buildOffsetMap(done: Done<void>): void {
     const { segments, dirtyFrom, end } = this.plan
     const visitor = new OffsetMapBuilder(this.map, dirtyFrom, end, this.transactions)
-    // In the clean part only markers matter: one of them may be the last of its producer.
+    // Read an already compacted segment only if it has transaction markers, because one may be its producer's last.
     const needed = segments.filter(
       ({ hasMarkers }, at) => hasMarkers || (segments[at + 1]?.baseOffset ?? end) > dirtyFrom,
     )
@@ -109,7 +109,7 @@ export class CompactionPass {
         alive,
       },
       (error) =>
-        // The segment was removed, and its name may belong to another file now.
+        // If the segment was removed, treat the error as a cancellation: its name may belong to another file by now.
         done(error !== null && segment.removed ? cancelledError(segment.logPath) : error),
     )
   }
@@ -128,7 +128,7 @@ export class CompactionPass {
     )
   }
 
-  /** Finds the size of the result without writing it, because an attempt that does not fit would fill the disk. */
+  /** Computes the compacted size with a dry run, because writing a result that does not fit would fill the disk. */
   private measure(sources: readonly Segment[], done: Done<void>): void {
     const { dir, deps } = this.plan.log
     const rewriting = this.createRewrite(sources, () => undefined)
@@ -157,7 +157,10 @@ export class CompactionPass {
     })
   }
 
-  /** Throws `IoError`, also if producers have taken the space that was free when the rewrite began. */
+  /**
+   * Appends to the compacted file. Throws `IoError` if the write fails, or if producers have used up the free space
+   * since the rewrite began.
+   */
   private append(file: File, bytes: Uint8Array): void {
     const { dir, deps } = this.plan.log
     if (!deps.space.hasSpaceFor(bytes.length)) throw noSpaceError(dir, file.size + bytes.length)
@@ -188,7 +191,10 @@ export class CompactionPass {
     done(null)
   }
 
-  /** Replaces the sources by the new segment. If some were removed meanwhile, rewrites the others again. */
+  /**
+   * Replaces the source segments with the new one. If some sources were removed meanwhile, it rewrites the remaining
+   * ones instead.
+   */
   private finishRewrite(rewriting: Rewrite, problem: IoError | null, done: Done<void>): void {
     const { log } = this.plan
     const { sources, fresh } = rewriting
@@ -225,7 +231,8 @@ export class CompactionPass {
       keepsProducer: (producer, last) => {
         if (events.lastBatchOf === undefined) return true
         const latest = events.lastBatchOf(producer) ?? -1
-        // A truncation may remove a batch above the high watermark. Then the one before it is the last again.
+        // If the producer's latest batch is uncommitted, a truncation may still remove it. So also keep its last batch
+        // in the compacted range.
         return latest === last || (latest >= log.highWatermark && this.transactions.isLastBatch(producer, last))
       },
       kept: (batch, changed) => output.retain(batch, changed),

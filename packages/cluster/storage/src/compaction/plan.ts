@@ -6,15 +6,18 @@ import type { SegmentedLog } from '../log/partition-log.ts'
 /** The part of a log that can be compacted now. */
 export interface CompactionPlan {
   readonly log: SegmentedLog
-  /** The first dirty offset: nothing from here on is compacted. */
+  /** The first offset that has not been compacted yet. */
   readonly dirtyFrom: number
-  /** The segments that may be rewritten, from the first of the log on, and the end offset of the last one. */
+  /** The segments that may be rewritten, starting with the log's first segment. */
   readonly segments: readonly Segment[]
   readonly end: number
   readonly dirtyRatio: number
 }
 
-/** Reads the timestamps for `min.compaction.lag.ms` in steps, so that `compactionPlans` finds them in memory. */
+/**
+ * Preloads the timestamps needed for `min.compaction.lag.ms` in small steps, so that `compactionPlans` finds them in
+ * memory.
+ */
 export function* readAges(logs: Iterable<SegmentedLog>): Steps {
   for (const log of logs) {
     const { config, segments, cleanedEnd, deps } = log
@@ -43,7 +46,7 @@ export function compactionPlans(logs: Iterable<SegmentedLog>, nowMs: number): re
     .sort((a, b) => b.dirtyRatio - a.dirtyRatio)
 }
 
-/** Returns null if the log is not a compacted one, or its dirty part is too small. */
+/** Plans the compaction of a log. Returns null if compaction is off for the log, or its dirty part is too small. */
 function planCompaction(log: SegmentedLog, nowMs: number): CompactionPlan | null {
   const { config } = log
   const isUnavailable = log.closed || log.quarantined !== null || log.truncation.isDelayed
@@ -77,7 +80,10 @@ function countCleanable(log: SegmentedLog, dirtyFrom: number, nowMs: number): nu
   return count
 }
 
-/** Whether the first record of a segment is older than `max.compaction.lag.ms`. One dated in the future counts from the segment's creation. */
+/**
+ * Whether a segment's first record is older than `max.compaction.lag.ms`. For a timestamp in the future, the segment's
+ * creation time is used.
+ */
 function isOverdue(log: SegmentedLog, segment: Segment, nowMs: number): boolean {
   if (!hasMaxLag(log)) return false
   segment.loadFirstTimestamp(log.deps.files)
@@ -86,7 +92,7 @@ function isOverdue(log: SegmentedLog, segment: Segment, nowMs: number): boolean 
   return nowMs - writtenMs > log.config.maxCompactionLagMs
 }
 
-/** Groups adjacent segments that become one. Each group fits into `segment.bytes` by its current size. */
+/** Groups adjacent segments for merging. The size of each group before compaction fits into `segment.bytes`. */
 export function groupSegmentsBySize(plan: CompactionPlan, below: number): Segment[][] {
   const { segmentBytes } = plan.log.config
   const groups: Segment[][] = []

@@ -22,7 +22,7 @@ export function sipHash(secret: Int32Array, bytes: Uint8Array, digest: Int32Arra
     high3 ^= high
     if (round === blocks) low2 ^= 0xee
     if (round === blocks + FINAL_ROUNDS) low1 ^= 0xdd
-    // The two halves of a round differ only in their rotations, and in that words 0 and 2 change places.
+    // The two halves of a round are the same, except for the rotation amounts and that words 0 and 2 are swapped.
     for (let half = 0; half < 2; half++) {
       const bits1 = 13 + 4 * half
       const bits3 = 16 + 5 * half

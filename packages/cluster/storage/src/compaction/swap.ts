@@ -10,7 +10,10 @@ import { Segment } from '../segment/segment.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
 import { syncIndexes } from '../log/sync.ts'
 
-/** The topic's own interval is not known while its log is opened. An index is correct with any interval. */
+/**
+ * A fixed index interval, because the topic's setting is unknown while its log is being opened. Any interval gives a
+ * correct index.
+ */
 const INDEX_INTERVAL_BYTES = 4096
 
 /** A compacted segment, whose `.cleaned` file is on disk, and the segments that it replaces. */
@@ -18,25 +21,29 @@ export interface Swap {
   readonly log: SegmentedLog
   readonly sources: readonly Segment[]
   readonly fresh: Segment
-  /** The offset after the last tombstone or transaction marker that only the old segments have; 0 if there is none. */
+  /**
+   * The offset after the last tombstone or transaction marker that this compaction removed, or 0 if it removed none.
+   */
   readonly purgedEnd: number
   /** Returns false if the log or the old segments changed meanwhile. */
   alive(): boolean
 }
 
 /**
- * Replaces old segments by a compacted one. A marker file is on disk from before the first rename until all changes are on disk, so that a
- * start after a crash can finish the work:
+ * Replaces old segments with a compacted one. A marker file stays on disk throughout, so that startup can finish the
+ * swap after a crash:
  *
- * 1. `<base>.log.cleaned` was synced by its writer. The marker is written, with the size of that file.
- * 2. In one turn the old files are renamed, `.cleaned` becomes `<base>.log`, and the log gets the new segment. Cached data of the old
- *    segments is dropped.
+ * 1. `<base>.log.cleaned` is already synced. The marker is written, and records that file's size.
+ * 2. In one turn, the old files are renamed, `.cleaned` becomes `<base>.log`, and the log switches to the new segment.
+ *    Cached data of the old segments is dropped.
  * 3. The new indexes and the directory are synced.
  * 4. The marker is removed, and the directory is synced.
  *
- * With a marker, startup (`completeSwaps`) uses the `.cleaned` file if it has that size, else `<base>.log`. Segments that begin inside
- * the compacted one are old ones, and are removed; a log has no overlapping segments. Fails on disk errors. Returns `false` if the swap was
- * cancelled.
+ * If startup (`completeSwaps`) finds a marker, it uses the `.cleaned` file if the size matches, and otherwise
+ * `<base>.log`. It removes the segments that start inside the compacted one, which must be old because segments never
+ * overlap.
+ *
+ * Fails on disk errors. The result is `false` if the swap was cancelled.
  */
 export function swapIn(swap: Swap, done: Done<boolean>): void {
   const { log, fresh } = swap
@@ -49,7 +56,7 @@ export function swapIn(swap: Swap, done: Done<boolean>): void {
     name,
     new TextEncoder().encode(`${fresh.size}\n`),
   )((markerError) => {
-    // The swap cannot stop halfway, and a stalled disk would reject its renames.
+    // Abort now if the disk is stalled: it would reject the renames, and the swap cannot stop halfway.
     const error = markerError ?? (log.deps.stalled ? new DiskStalled(dir) : null)
     const isAborted = error !== null || !swap.alive()
     if (isAborted) return abortSwap(swap, (failed) => done(error ?? failed, false))
@@ -155,7 +162,10 @@ class SwapRecovery {
     })
   }
 
-  /** There is no valid `.cleaned` file. Either `<base>.log` is already the compacted segment, or the swap had not begun. */
+  /**
+   * Recovers a swap that has no valid `.cleaned` file. Either `<base>.log` is already the compacted segment, or the
+   * swap had not begun.
+   */
   private completeRenamed(done: Done<void>): void {
     const size = this.swapDir.listing.segments.find(({ baseOffset }) => baseOffset === this.base)?.size ?? 0
     if (size === 0) return done(null)
@@ -178,7 +188,7 @@ class SwapRecovery {
     walkBatches(this.swapDir.disk, { path, from: 0, to, checkCrc, visit }, done)
   }
 
-  /** Removes the old segments inside the compacted one, and writes its indexes. */
+  /** Removes the old segments that the compacted segment covers, and writes the new indexes. */
   private replace(cleaned: boolean, done: Done<void>): void {
     const { disk, dir, listing, remover } = this.swapDir
     const { segment } = this

@@ -33,7 +33,10 @@ export class CompactedTransactions {
     this.withRecords = new Set(before?.withRecords)
   }
 
-  /** A copy for the next part of the log. If that part is aborted, this one stays valid. */
+  /**
+   * Returns a copy for compacting the next part of the log, so that the original stays valid if that attempt is
+   * abandoned.
+   */
   next(): CompactedTransactions {
     return new CompactedTransactions(this.observer, this)
   }

@@ -7,7 +7,10 @@ const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 const VERSION = '0'
 
-/** `version, count, then <topic> <partition> <offset>` a line. The key is the name of the partition directory. */
+/**
+ * Encodes an offset checkpoint: the version, the count, then one `<topic> <partition> <offset>` line per entry.
+ * `offsets` is keyed by partition directory name.
+ */
 export function encodeOffsets(offsets: ReadonlyMap<string, number>): Uint8Array {
   const lines: string[] = []
   for (const [dir, offset] of offsets) {
@@ -17,7 +20,7 @@ export function encodeOffsets(offsets: ReadonlyMap<string, number>): Uint8Array 
   return encodeLines(lines)
 }
 
-/** Offsets by directory name. */
+/** Parses an offset checkpoint into offsets by partition directory name. */
 export function parseOffsets(bytes: Uint8Array): Map<string, number> | null {
   const lines = parseLines(bytes)
   if (lines === null) return null
@@ -35,7 +38,7 @@ export function encodeEpochs(epochs: readonly EpochStart[]): Uint8Array {
   return encodeLines(epochs.map(({ epoch, startOffset }) => `${epoch} ${startOffset}`))
 }
 
-/** Returns null also when epochs or offsets do not increase. */
+/** Parses a leader epoch checkpoint. Returns null if it is damaged, or if its epochs or offsets do not increase. */
 export function parseEpochs(bytes: Uint8Array): EpochStart[] | null {
   const lines = parseLines(bytes)
   if (lines === null) return null
@@ -52,7 +55,10 @@ export function parseEpochs(bytes: Uint8Array): EpochStart[] | null {
   return epochs
 }
 
-/** One line, of which older releases read the first two numbers. */
+/**
+ * Encodes the purge mark and the compaction mark on one line. Older releases read only the purge mark, which comes
+ * first.
+ */
 export function encodeMarks(purge: Mark, compaction: Mark): Uint8Array {
   return encodeLines([`${purge.epoch} ${purge.endOffset} ${compaction.epoch} ${compaction.endOffset}`])
 }
@@ -67,7 +73,7 @@ export function parseMarks(bytes: Uint8Array): StoredMarks | null {
   return purge === null || numbers.includes(null) ? null : { purge, compaction: markAt(2) }
 }
 
-/** Only the log of an undeleted topic has a third line. */
+/** Encodes a partition's metadata file. The `incarnation` line is written only for an undeleted topic. */
 export function encodePartitionMetadata(topicId: Uuid, incarnation = 0): Uint8Array {
   return encoder.encode(`version: 0\ntopic_id: ${topicId}${incarnation === 0 ? '' : `\nincarnation: ${incarnation}`}`)
 }

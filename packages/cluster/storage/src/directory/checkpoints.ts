@@ -14,13 +14,16 @@ import { encodeEpochs, encodeOffsets, parseOffsets } from './checkpoint-text.ts'
 
 const PARALLEL_FILES = 4
 
-/** The checkpoints of the last process, by directory name. A missing or damaged file gives an empty map, or null for the log starts. */
+/**
+ * The checkpoints written by the previous process, by partition directory name. A missing or damaged file yields an
+ * empty map, or null in the case of the log start offsets.
+ */
 export interface Checkpoints {
   readonly recoveryPoints: ReadonlyMap<string, number>
   readonly highWatermarks: ReadonlyMap<string, number>
   readonly logStarts: ReadonlyMap<string, number> | null
   readonly cleanedEnds: ReadonlyMap<string, number>
-  /** In bytes, at the last clean shutdown. Older releases did not write them. */
+  /** The size of each log in bytes at the last clean shutdown. Older releases did not write sizes. */
   readonly sizes: ReadonlyMap<string, number>
 }
 
@@ -38,7 +41,7 @@ export class DirectoryCheckpoints {
   private clean = false
   /** What this process has written to each file. A file is written only when its offsets change. */
   private readonly written = new Map<string, ReadonlyMap<string, number>>()
-  /** The partitions that the files on disk may mention. */
+  /** The partitions that may appear in the checkpoint files on disk. */
   private mentioned: ReadonlySet<string> = new Set()
 
   constructor(world: World, path: string, logs: () => Iterable<SegmentedLog>) {
@@ -47,7 +50,7 @@ export class DirectoryCheckpoints {
     this.logs = logs
   }
 
-  /** `clean`: the last shutdown was clean, so its sizes are valid. */
+  /** Reads all checkpoints. `clean` means that the last shutdown was clean, so the recorded log sizes are valid. */
   read(clean: boolean, done: Done<Checkpoints>): void {
     const found = new Map<string, ReadonlyMap<string, number> | null>()
     const names = [RECOVERY_POINTS, HIGH_WATERMARKS, LOG_STARTS, CLEANED_ENDS, ...(clean ? [LOG_SIZES] : [])]
@@ -64,7 +67,7 @@ export class DirectoryCheckpoints {
       })
     eachLimited(names, names.length, readOne, (error) => {
       this.mentioned = new Set([...found.values()].flatMap((offsets) => [...(offsets?.keys() ?? [])]))
-      // Few directories have compacted logs, so an empty file is not written.
+      // Treat a missing file as empty, so that it is never created in directories without compacted logs.
       this.written.set(CLEANED_ENDS, found.get(CLEANED_ENDS) ?? new Map())
       done(error, {
         recoveryPoints: found.get(RECOVERY_POINTS) ?? new Map(),
@@ -76,13 +79,14 @@ export class DirectoryCheckpoints {
     })
   }
 
-  /** Whether the files on disk may mention this partition, also if its log was removed meanwhile. */
+  /** Whether this partition may appear in the checkpoint files on disk, even if its log has since been removed. */
   mentions(name: string): boolean {
     return this.mentioned.has(name)
   }
 
   /**
-   * Writes the checkpoints, with the state of the logs when the write begins. `clean`: the log directory is closing and accepts no more appends.
+   * Checkpoints the state of the logs as of the start of the write. Pass `clean` if the directory is closing and
+   * accepts no more appends.
    */
   write(done: Done<void>, clean = false): void {
     this.clean ||= clean
@@ -109,7 +113,7 @@ export class DirectoryCheckpoints {
     }
     const names = new Set(highWatermarks.keys())
     this.mentioned = new Set([...this.mentioned, ...names])
-    // Take all values now: the files that are written last must not be newer than the first ones.
+    // Capture all values now, so that every file describes the same moment.
     const epochs = logs
       .filter((log) => !log.truncation.isDelayed && log.epochs.isOutdated(log.endOffset))
       .map((log) => ({ log, epochs: log.epochs.withRecords(log.endOffset) }))
@@ -119,7 +123,8 @@ export class DirectoryCheckpoints {
         this.writeStep(LOG_STARTS, logStarts),
         // Recovery does not read batches below the recovery point, so write the epochs of that part first.
         (ended) => eachLimited(epochs, PARALLEL_FILES, (one, written) => this.writeEpochs(one, written), ended),
-        // Without its marker and recovery point, startup would mistake a corrupt log for a torn tail.
+        // Write the quarantine markers before the recovery points. With neither on disk, startup would mistake a
+        // corrupt log for a torn tail.
         (ended) => writeQuarantineMarkers(logs, ended),
         this.writeStep(RECOVERY_POINTS, recoveryPoints),
         this.writeStep(HIGH_WATERMARKS, highWatermarks),
@@ -134,8 +139,9 @@ export class DirectoryCheckpoints {
   }
 
   /**
-   * While a truncation is delayed, a crash restores the old records. So the epochs on disk stay as they are, and the recovery point must not rise above
-   * what they cover: startup takes the epochs of the records below it from there.
+   * Returns the recovery point to checkpoint. While a truncation is delayed, a crash restores the old records, so the
+   * epoch file is left unchanged. The recovery point must then stay within what that file covers, because startup
+   * trusts it for all records below.
    */
   private recoveryPointOf({ name, truncation, recoveryPoint }: SegmentedLog): number {
     if (!truncation.isDelayed) return recoveryPoint
@@ -168,7 +174,7 @@ export class DirectoryCheckpoints {
       encodeEpochs(epochs),
     )((error: IoError | null) => {
       if (error === null) log.epochs.markCheckpointed(epochs)
-      // The directory may have been renamed or removed meanwhile.
+      // Ignore the error if the log is closed, because its directory may have been renamed or removed.
       done(log.closed ? null : error)
     })
   }
@@ -177,7 +183,7 @@ export class DirectoryCheckpoints {
 function writeQuarantineMarkers(logs: readonly SegmentedLog[], done: Done<void>): void {
   const due = logs.filter(({ quarantineMark }) => quarantineMark?.isDue === true)
   const write = (log: SegmentedLog, ended: Done<void>): void => {
-    // The directory of a closed log may belong to another log by now.
+    // Skip a closed log, because its directory may belong to another log by now.
     if (log.closed) ended(null)
     else log.quarantineMark?.write((error) => ended(log.closed ? null : error))
   }

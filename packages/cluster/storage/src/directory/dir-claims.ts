@@ -4,15 +4,15 @@ import { eachLimited } from '../disk/flow.ts'
 import { hasNoData } from '../segment/dir-listing.ts'
 
 /**
- * Gives each new log an unused partition directory. That is Kafka's `<topic>-<partition>`, unless the name is reserved, is too long, differs
- * only in case from that of another log, or is taken on the disk. Then the name gets a random suffix (it is "marked").
+ * Gives each new log an unused partition directory, normally Kafka's `<topic>-<partition>`. The name gets a random
+ * suffix if it is reserved, is too long, differs only in case from another log's, or already exists on disk.
  */
 export class PartitionDirClaims {
   private readonly world: World
   private readonly path: string
   /** The paths in use, keyed by their lowercase form. Older releases created some that differ only in case. */
   private readonly reserved = new Map<string, Set<string>>()
-  /** The directories of failed creations that are not removed yet, by log name. They stay reserved. */
+  /** Directories left by failed log creations, by log name. They stay reserved until they are removed. */
   private readonly abandoned = new Map<string, string>()
 
   constructor(world: World, path: string) {
@@ -25,14 +25,17 @@ export class PartitionDirClaims {
     this.reserved.set(key, (this.reserved.get(key) ?? new Set<string>()).add(dir))
   }
 
-  /** Call this when the directory was renamed or abandoned. */
+  /** Frees the name of a directory that was renamed or abandoned. */
   release(dir: string): void {
     const key = dir.toLowerCase()
     const same = this.reserved.get(key)
     if (same?.delete(dir) === true && same.size === 0) this.reserved.delete(key)
   }
 
-  /** Removes the directory of a failed creation. If that fails, the next claim for this log does it: startup could prefer this directory to the new one. */
+  /**
+   * Removes the directory of a failed log creation. If removal fails, the next claim for this log retries it, because
+   * startup could otherwise pick the leftover over the new directory.
+   */
   abandon(name: string, dir: string, done: Done<void>): void {
     this.abandoned.set(name, dir)
     this.world.disk.remove(dir, (error) => {
@@ -62,7 +65,10 @@ export class PartitionDirClaims {
     this.take(plain, (error) => (error?.code === 'EEXIST' ? claimSuffixed() : done(error, plain)))
   }
 
-  /** Fails with EEXIST if something else has the name. Removes what an unfinished creation has left in the directory. */
+  /**
+   * Takes a directory for a new log, clearing anything left by an unfinished creation. Fails with EEXIST if the name is
+   * in use.
+   */
   private take(dir: string, done: Done<void>): void {
     const { disk } = this.world
     const ended: Done<void> = (error) => {
@@ -81,7 +87,7 @@ export class PartitionDirClaims {
   }
 }
 
-/** 32 digits that make a name unique. */
+/** Returns 32 random hex digits, for making a name unique. */
 export function randomHex({ random }: World): string {
   const bytes = new Uint8Array(16)
   random.fill(bytes)

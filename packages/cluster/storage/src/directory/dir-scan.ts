@@ -14,8 +14,11 @@ import type { Checkpoints } from './checkpoints.ts'
 /** The entries of a log directory, classified by name. */
 export interface DirScan {
   /**
-   * The directories that may hold logs, in the order in which they are opened. One is skipped if an earlier round had the same partition or
-   * topic id. Those in the checkpoints come first. In both groups marked directories come first, because something else had their plain name.
+   * The directories that may hold logs, grouped into rounds that are opened in order. A directory is skipped if an
+   * earlier round had the same partition or topic ID.
+   *
+   * Checkpointed directories come before the rest. Within each group, suffixed names come first, because a suffix means
+   * that something else had the plain name.
    */
   readonly rounds: readonly (readonly string[])[]
   /** The directories of deleted logs. */
@@ -31,7 +34,7 @@ export function scanEntries(entries: readonly DirEntry[], checkpoints: Checkpoin
     const isPlain = isDir && parseDirName(name) !== null
     if (isDir && isDeletedDir(name)) deleted.push(name)
     else if (suffixed !== null) {
-      // A shortened name may be that of any log.
+      // A shortened name cannot be looked up in the checkpoints, so assume that it is known.
       const isKnown = suffixed.isShortened || isCheckpointed(checkpoints, dirName(suffixed.topic, suffixed.partition))
       if (isKnown) known.push(name)
       else unknown.push(name)
@@ -42,7 +45,10 @@ export function scanEntries(entries: readonly DirEntry[], checkpoints: Checkpoin
   return { rounds: [known, unknown].flatMap(planRounds), deleted, foreign }
 }
 
-/** Marked directories before plain ones. Those that may have the same partition are in different rounds. */
+/**
+ * Splits directories into rounds, with suffixed names first. Directories that may hold the same partition go into
+ * different rounds.
+ */
 function planRounds(dirs: Names): Names[] {
   const suffixed = dirs.filter((name) => name.includes('+'))
   const alike = [...Map.groupBy(suffixed, (name) => name.slice(0, name.indexOf('+'))).values()]
@@ -52,12 +58,15 @@ function planRounds(dirs: Names): Names[] {
 
 type Names = string[]
 
-/** Whether the last process had a log with this name when it wrote its checkpoints. */
+/** Whether the previous process's checkpoints list a log with this name. */
 export function isCheckpointed({ highWatermarks, recoveryPoints, sizes }: Checkpoints, name: string): boolean {
   return highWatermarks.has(name) || recoveryPoints.has(name) || sizes.has(name)
 }
 
-/** The partition whose log a directory holds according to its name; null if the name is not that of a log. */
+/**
+ * Determines a directory's topic and partition from its name. The result is null if it is not named like a partition
+ * directory.
+ */
 export function readTopicPartition(disk: Disk, dir: string, done: Done<TopicPartition | null>): void {
   const name = baseName(dir)
   const suffixed = parseSuffixedDirName(name)
@@ -66,7 +75,7 @@ export function readTopicPartition(disk: Disk, dir: string, done: Done<TopicPart
   readSmallFile(disk, `${dir}/${TOPIC_NAME}`, (error, bytes) => {
     const topic = new TextDecoder().decode(bytes ?? new Uint8Array(0))
     const isValid = topic.startsWith(suffixed.topic) && topicNameProblem(topic) === null
-    // Without the full name no replica claims the log, and it is moved aside.
+    // If the full topic name is lost, use the shortened one. No replica will claim that log, so it gets moved aside.
     done(error, isValid ? { topic, partition: suffixed.partition } : suffixed)
   })
 }

@@ -38,9 +38,9 @@ import { RecoveryProgress } from './recovery-progress.ts'
 export interface StartupDeps extends LogDeps {
   readonly path: string
   readonly dirs: PartitionDirs
-  /** Retires the journal of the last process, and begins a new one in `fsync` mode. */
+  /** Retires the previous process's journal. In `fsync` mode, it also starts a new one. */
   beginJournal(done: Done<void>): void
-  /** Lists the logs that the next startup need not check if this process is killed. */
+  /** Writes the list of fully synced logs, which the next startup can skip if this process is killed. */
   writeSettled(done: Done<void>): void
 }
 
@@ -61,13 +61,19 @@ export class DirectoryLoader {
   }
   private journal: RecoveredJournal | null = null
   private readonly logs: SegmentedLog[] = []
-  /** The names of the topics of the logs in earlier rounds, by their ids. Only checkpointed logs are included: others may be copies. */
+  /**
+   * Topic names by topic ID, from the logs opened in earlier rounds. Only checkpointed logs count, because other
+   * directories may be copies.
+   */
   private readonly topics = new Map<Uuid, string>()
   private readonly damaged: DamagedLog[] = []
   private readonly torn: TornLog[] = []
   private readonly unreadable: string[] = []
   private isSettledEmptied = false
-  /** Empties the list of settled logs on disk, once. The file stays, because it also says where the replay of the journal begins. */
+  /**
+   * Clears the on-disk list of settled logs, at most once. The file is kept, because it also records where journal
+   * replay starts.
+   */
   private readonly emptySettled = coalesce((done) => {
     if (this.isSettledEmptied || this.journal === null) return done(null)
     const { world, path } = this.directory
@@ -90,8 +96,8 @@ export class DirectoryLoader {
     inOrder(
       [
         directory.retryOnExhaustion((ended) => directory.world.disk.mkdir(this.options.path, ended)),
-        // Syncs the log directory's own entry. Ignore errors: this process may have no access to the parent, and then it did not create the
-        // directory.
+        // Sync the parent, to make the log directory's name durable. Ignore errors: if this process cannot access the
+        // parent, it did not create the directory.
         (ended) => directory.world.disk.syncDir(parentPath(this.options.path), () => ended(null)),
         directory.retryOnExhaustion((ended) => this.readCheckpoints(ended)),
         directory.retryOnExhaustion((ended) => this.readJournal(ended)),
@@ -119,8 +125,9 @@ export class DirectoryLoader {
     const writeSettled = directory.retryOnExhaustion((ended) => directory.writeSettled(ended))
     // The old journal is needed until the segments and the checkpoints are on disk.
     if (!this.clean) return [(ended) => this.syncReplayed(ended), checkpoint, beginJournal, writeSettled]
-    // Replace the journal before the marker is removed: an old journal must not be replayed after the next crash. Write the checkpoints
-    // last: while the marker exists, a recovery point means the end of the log, and that of a running log is lower.
+    // Replace the journal before removing the clean shutdown marker, so that the old journal is not replayed after a
+    // crash. Write the checkpoints last: while the marker exists, startup reads a recovery point as the log end, but a
+    // running log's recovery point is lower.
     return [
       beginJournal,
       directory.retryOnExhaustion((ended) => this.removeCleanShutdownMarker(ended)),
@@ -205,8 +212,8 @@ export class DirectoryLoader {
   }
 
   /**
-   * Whether the last process had everything below the high watermark on disk: it was closed, or it had a journal. `flush.mode` may have been
-   * another one then.
+   * Whether the previous process had synced everything below the high watermark, because it shut down cleanly or used a
+   * journal. The current `flush.mode` does not tell, because it may have changed.
    */
   private get wasSynced(): boolean {
     return this.clean || this.journal !== null
@@ -223,7 +230,8 @@ export class DirectoryLoader {
     this.directory.retryOnExhaustion(read)((error) => {
       if (error !== null) return done(error)
       if (!dirs.has(dirName(named.topic, named.partition))) return this.openAs(entry, named, done)
-      // A power loss can bring back the directory of a deleted log. If it stayed, a later startup could prefer it to a new one.
+      // A power loss can bring back the directory of a deleted log. Move it aside, or a later startup could pick it
+      // over the new one.
       if (parseSuffixedDirName(entry) !== null) return dirs.moveToStray({ ...named, dir: `${path}/${entry}` }, done)
       reportForeign(world.log, path, [entry], 'another directory has the log of this partition')
       done(null)
@@ -242,7 +250,8 @@ export class DirectoryLoader {
     const topicOf = (topicId: Uuid): string | undefined => this.topics.get(topicId)
     const request = { world, files, remover, ...modes, dir, name, topic, partition, known, topicOf, changes }
     let settled = this.journal?.settled.get(name) ?? null
-    // A recovery can shrink the files to their listed sizes. If it then ends before its sync, the next attempt must not skip the log.
+    // Clear the list of settled logs before recovery. Recovery can shrink the files back to their listed sizes, so if
+    // it is interrupted before its sync, the next attempt would wrongly skip the log.
     const beforeRecovery: Step = (ended) => {
       if (settled === null || changes(settled.topicId, partition) !== null) return ended(null)
       this.emptySettled((error) => {
@@ -278,7 +287,8 @@ export class DirectoryLoader {
 
   private adopt(opened: OpenedLog, done: Done<void>): void {
     const log = new SegmentedLog(this.directory, opened.state, DEFAULT_LOG_CONFIG)
-    // Only a part of a damaged log was read. A repair needs the checkpoint with all of its epochs, so that is not replaced.
+    // Only part of a damaged log was read. Keep its epoch checkpoint from being overwritten, because a repair needs all
+    // epochs.
     if (log.quarantined !== null) log.epochs.markCheckpointed(log.epochs.withRecords(log.endOffset))
     this.directory.dirs.adopt(log)
     this.logs.push(log)
@@ -299,14 +309,17 @@ export class DirectoryLoader {
     })
   }
 
-  /** The journal is replaced at the end of startup, so a quarantined log gets a copy of its changes. */
+  /**
+   * Saves a quarantined log's journal entries in its own directory, because the journal is replaced at the end of
+   * startup.
+   */
   private rescue({ quarantined, dir }: SegmentedLog, { changes }: ExpectedLog, done: Done<void>): void {
     if (quarantined === null || changes === null) return done(null)
     const { directory } = this
     directory.retryOnExhaustion((ended) => rescueChanges(directory.world.disk, dir, changes, ended))(done)
   }
 
-  /** Restores the observer's state. The log must be recovered and replayed before. */
+  /** Restores the state of the log's observer. Call it after recovery and journal replay. */
   private observe(log: SegmentedLog, { changes, expected, settled, listing }: OpenedLog, done: Done<void>): void {
     const { observe } = this.options
     if (observe === undefined) return done(null)
@@ -327,7 +340,7 @@ export class DirectoryLoader {
     log.offsets.restoreStart(logStart)
     if (endOffset < Math.max(due, expected.recoveryPoint))
       log.quarantine(`the log and the journal end at offset ${endOffset}, but had been synced up to offset ${due}`)
-    // The checkpoint of a quarantined log shows a repair which offsets were in use.
+    // A quarantined log keeps its checkpointed high watermark, so that a repair knows which offsets were in use.
     log.offsets.setHighWatermark(log.quarantined === null ? highWatermark : expected.highWatermark)
   }
 
@@ -361,9 +374,10 @@ export class DirectoryLoader {
     const remove =
       (name: string): Step =>
       (ended) =>
-        // An earlier attempt may have removed it.
+        // Ignore a missing file, because an earlier attempt may have removed it.
         disk.remove(`${this.options.path}/${name}`, (error) => ended(error?.code === 'ENOENT' ? null : error))
-    // An older release that runs next would not replace the sizes, and they would be mistaken for those of its own shutdown.
+    // Remove the log sizes too. If an older release runs next, it will not update them, and they would later be
+    // mistaken for the sizes at its shutdown.
     inOrder([remove(CLEAN_SHUTDOWN), remove(LOG_SIZES), (ended) => disk.syncDir(this.options.path, ended)], done)
   }
 }

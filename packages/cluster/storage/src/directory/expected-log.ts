@@ -7,12 +7,15 @@ const UNCHANGED = new LogChanges()
 /** The state of a log according to the checkpoints and the journal, before its segments are read. */
 export class ExpectedLog {
   readonly recoveryPoint: number
-  /** The segments were on disk up to here. Above the recovery point their indexes and epochs may not be. */
+  /**
+   * The offset up to which the segments were synced. Above the recovery point, their indexes and epochs may not have
+   * been.
+   */
   readonly syncedEnd: number
   readonly highWatermark: number
   readonly logStart: number
   readonly cleanedEnd: number
-  /** The journal's changes of the log; null if it has none. */
+  /** The journaled changes to this log, or null if there are none. */
   readonly changes: LogChanges | null
   private readonly name: string
   private readonly checkpoints: Checkpoints
@@ -43,8 +46,8 @@ export class ExpectedLog {
   }
 
   /**
-   * Whether the files are as long as at the clean shutdown: an incomplete copy to another disk, or a repair of the file system, can shorten them. Files
-   * of segments below the log start may remain.
+   * Whether the segment files still have the size recorded at the clean shutdown. An incomplete disk copy or a file
+   * system repair can shorten them. Leftover segments below the log start are tolerated.
    */
   hasSameSize(segments: readonly SegmentFiles[]): boolean {
     const size = this.checkpoints.sizes.get(this.name)
@@ -56,9 +59,9 @@ export class ExpectedLog {
   }
 
   /**
-   * Returns a reason if the first segment of the log is missing. Old segments are deleted only after the new log start is on disk, so the
-   * first segment must begin at or below the log start. The exception is a log that was restarted above its former end, and had not written
-   * that yet.
+   * Returns a reason if the log's first segment is missing. Segments are deleted only after the new log start is on
+   * disk, so the first segment must begin at or below it. The exception is a log that was restarted above its former
+   * end, and had not persisted its new start yet.
    */
   checkFirstSegment(baseOffset: number): string | null {
     const { changes, logStart } = this
@@ -68,8 +71,8 @@ export class ExpectedLog {
   }
 
   /**
-   * If the journal has all records of the log, the offset at which they begin, and the files are not needed. This happens after a power loss
-   * that removed the name of a new segment and kept that of a later one. Null if the files have records that the journal lacks.
+   * The log's first offset if the journal alone can rebuild the whole log, or null if the segment files are needed.
+   * This matters when a power loss drops a new segment's directory entry but keeps a later one.
    */
   get journaledFrom(): number | null {
     const first = this.changes?.extents[0]
@@ -84,7 +87,7 @@ export class ExpectedLog {
     return Math.max(this.syncedEnd, piece?.from ?? 0)
   }
 
-  /** The log start and high watermark, limited to the offsets that the log has: `first` up to `end`. */
+  /** Returns the log start and high watermark, clamped to the range from `first` to `end`. */
   boundsWithin(first: number, end: number): { logStart: number; highWatermark: number } {
     const logStart = Math.min(Math.max(first, this.logStart), Math.max(end, first))
     return { logStart, highWatermark: Math.min(Math.max(this.highWatermark, logStart), end) }

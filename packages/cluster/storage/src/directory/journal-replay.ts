@@ -13,10 +13,13 @@ export interface ReplayStats {
 }
 
 /**
- * Replays the journal's changes of a log. Batches that the segments already have are compared and kept: if only the process died, the
- * segments have all of them. Some truncations are applied to the segments before they are in the journal. If the process died in between, the
- * log ends before the journal's batches or has a later epoch there, and the replay stops. The caller then checks that the log has everything
- * that was synced. A log that contradicts the journal below `recoveryPoint` is quarantined. Fails only on disk errors.
+ * Replays the journaled changes to a log. Batches that are already in the segments are compared and kept. If only the
+ * process died, the segments have all of them.
+ *
+ * Some truncations reach the segments before the journal. After a crash in between, the log ends before the journal's
+ * batches or has a later epoch there, and the replay stops. The caller then checks that no synced record is missing.
+ *
+ * A log that contradicts the journal below `recoveryPoint` is quarantined. Only disk errors make the call fail.
  */
 export function replayChanges(
   log: SegmentedLog,
@@ -67,7 +70,7 @@ class LogReplay {
         (batch) =>
           nextOffset(batch, 0) <= extent.end && nextOffset(batch, 0) > Math.max(this.log.logStart, this.recoveryPoint),
       )
-      // Reads see the log the same way, and it must not appear to have other records.
+      // Apply the same repair that reads apply, so that the comparison with the log finds no false differences.
       for (const batch of batches) repairCompacted(batch, 0)
       this.compare(extent, batches, () => this.replay(index + 1))
     })
@@ -80,7 +83,7 @@ class LogReplay {
     if (first === undefined) return then()
     const offset = baseOffset(first, 0)
     if (offset >= log.endOffset) return this.append(extent, batches, then)
-    // The first segment begins inside this batch, so all segments are those before a truncation.
+    // The first segment starts inside this batch, so all segments predate a truncation and must be discarded.
     if (offset < log.logStart) return this.truncate(offset, () => this.append(extent, batches, then))
     const bytes = batches.reduce((sum, batch) => sum + batch.length, 0)
     let slice: LogSlice | null = null
@@ -113,7 +116,7 @@ class LogReplay {
     })
   }
 
-  /** Stops the replay: the log was truncated, and the process died before the journal had that. */
+  /** Stops the replay, because the log was truncated and the process died before journaling the truncation. */
   private stop(extent: JournalExtent): void {
     const { extents } = this.changes
     for (const lost of extents.slice(extents.indexOf(extent))) this.replayed.dropped += lost.bytes
@@ -123,7 +126,9 @@ class LogReplay {
   private finish(): void {
     const { log, changes } = this
     const { end, truncated, removedEpoch } = changes
-    // Records after the journal's end were either truncated, or written to the segments unbuffered (as with `writeThrough`) and not yet to the journal. The latter are of a new leader epoch.
+    // Records beyond the journal's end are either leftovers of a truncation, or unbuffered appends (as with
+    // `writeThrough`) that were not journaled yet. The appends have a newer leader epoch, so truncate only if the epoch
+    // is old.
     if (truncated && end !== null && end < log.endOffset && log.epochs.epochAt(end) <= removedEpoch)
       this.truncate(Math.max(end, log.logStart), () => this.end(null))
     else this.end(null)
@@ -142,13 +147,13 @@ class LogReplay {
     })
   }
 
-  /** Corruption also stops the replay, but is not a disk error. */
+  /** Finishes the replay. If corruption stopped it, the log is already quarantined, so no error is reported. */
   private end(error: IoError | null): void {
     this.done(this.log.quarantined === null ? error : null, this.replayed)
   }
 }
 
-/** The number of batches that `bytes` begins with. */
+/** Counts how many of the batches match the start of `bytes`. */
 function countSame(batches: readonly Uint8Array[], bytes: Uint8Array): number {
   let [count, at] = [0, 0]
   for (const batch of batches) {
@@ -173,8 +178,9 @@ function readExtent(disk: Disk, extent: JournalExtent, done: Done<Uint8Array>): 
 }
 
 /**
- * Copies the journal's changes of a quarantined log to a file in its directory, where a repair finds them. They cannot be replayed, and the
- * journal may have the only copy of acknowledged records. The file has plain batches, and its name indicates what a truncation has removed.
+ * Saves the journaled changes of a quarantined log to a file in its directory, for a later repair. They cannot be
+ * replayed, and the journal may hold the only copy of acknowledged records. The file contains plain batches, and its
+ * name records what a truncation removed.
  */
 export function rescueChanges(disk: Disk, dir: string, changes: LogChanges, done: Done<void>): void {
   const baseOffset = changes.extents[0]?.from ?? changes.end

@@ -21,18 +21,22 @@ import type { PartitionDirs, PartitionDirDeps } from './partition-dirs.ts'
 
 const TRUNCATION_POLL_US = 10_000
 
-/** A file of the source, or the part of it that the copy has. */
+/** The state of a source file, or of the part of it that has been copied. */
 interface FileState {
-  /** The segment whose records or index it holds. Compaction replaces a segment by another one with the same name. */
+  /**
+   * The segment that this file belongs to. The name alone does not identify it, because compaction replaces a segment
+   * with another of the same name.
+   */
   readonly segment: Segment | null
-  /** While this and the segment stay the same, the file only grows. */
+  /** The file's version. As long as the version and the segment are unchanged, the file only grows. */
   readonly version: string
   size: number
 }
 
 /**
- * Copies the files of a log that is in use to another log directory. Each pass transfers what has changed since the previous one, so appends,
- * truncation, retention and compaction need not know of it. The files are in `future-replicas/` until they are complete, and startup empties that.
+ * Copies the files of a live log to another log directory. Each pass transfers what changed since the previous pass, so
+ * appends, truncation, retention and compaction need not know about the copy. Until it is complete, the copy stays in
+ * `future-replicas/`, which startup empties.
  */
 export class FileLogCopy implements LogCopy<PartitionLog> {
   private readonly source: SegmentedLog
@@ -52,7 +56,7 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
     this.target = target
     this.options = options
     this.dir = `${target.path}/${FUTURE_REPLICAS}/${randomHex(target.world)}`
-    // Compaction could rewrite segments faster than they are copied.
+    // Pause compaction, which could rewrite segments faster than they are copied.
     this.resumeCompaction = source.deps.compactor.pause(source)
   }
 
@@ -71,13 +75,15 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
     let installed: PartitionLog = NO_LOG
     this.isFinishing = true
     const lastPass: Step = (ended) => {
-      // On a full disk the last appends are copied from memory, and the target rebuilds their index.
+      // If the source disk is too full to write the buffered appends, they are copied from memory, and the target
+      // rebuilds their index.
       if (tryIo(() => source.store.writeBuffered()) === null) source.flushIndexes()
       const segments = source.segments.slice()
       const { topic, topicId, partition, logStart, endOffset, cleanedEnd, config } = source
       copied = { dir, topic, topicId, partition, logStart, endOffset, cleanedEnd, config, highWatermark }
       this.pass((error) => {
-        // A compaction or a deletion that began earlier may have ended meanwhile.
+        // Check the segments again, because a compaction or deletion that was already running may have changed them
+        // during the pass.
         const isComplete =
           segments.length === source.segments.length &&
           source.segments.every((one, at) => one === segments[at] && this.validCopy(one)?.size === one.size)
@@ -131,7 +137,8 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
     const steps: readonly Step[] = [
       (ended) => disk.mkdir(dir, ended),
       replaceSmallFile(disk, dir, PARTITION_METADATA, encodePartitionMetadata(source.topicId, source.incarnation)),
-      // The partition may have been in this directory before. What the journal has of that log must not be replayed into the copy.
+      // The target directory may have held this partition before. Checkpoint it, so that old journal entries are not
+      // replayed into the copy.
       (ended) => (target.journal === null ? target.checkpoint(ended) : target.journal.checkpoint(ended)),
     ]
     inOrder(steps, (error) => {
@@ -140,7 +147,10 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
     })
   }
 
-  /** The other files follow the segments, because the purge mark must cover all that these lack. */
+  /**
+   * Runs one copy pass. Segments are copied first, so that the purge mark copied afterwards covers everything that was
+   * purged from them.
+   */
   private pass(done: Done<void>): void {
     const { source, target } = this
     if (source.truncation.isUnfinished)
@@ -167,7 +177,7 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
     inOrder(steps, done)
   }
 
-  /** Adds the log files to `wanted`, and returns the names of those that the copy does not have in full. */
+  /** Adds the segment files to `wanted`, and returns the names of those that are not fully copied yet. */
   private *changedSegments(wanted: Map<string, FileState>): Steps<string[]> {
     const changed: string[] = []
     for (const segment of this.source.segments.slice()) {
@@ -179,7 +189,7 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
     return changed
   }
 
-  /** The same for indexes, producer state and the purge mark. */
+  /** Like `changedSegments`, for indexes, producer state and the purge mark. */
   private *changedAuxiliaryFiles(entries: readonly DirEntry[], wanted: Map<string, FileState>): Steps<string[]> {
     const changed: string[] = []
     for (const { name, size, modifiedMs } of entries) {
@@ -236,7 +246,7 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
       (ended) => withOpenFile((opened) => this.diskOf(source.deps).open(path, 'read', opened), append, ended),
     ]
     this.guard((ended) => inOrder(steps, ended))((error) => {
-      // The next pass sees what has replaced the file.
+      // A file that was removed or replaced is not an error. The next pass copies its replacement.
       const mayBeGone = records === null || records.removed || records.logPath !== path
       done(error?.code === 'ENOENT' && error.path === path && mayBeGone ? null : error)
     })
@@ -266,14 +276,17 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
           if (rejected !== null) return ended(rejected)
           copy.size += bytes.length
           this.target.space.wrote(bytes.length)
-          // A long file is synced in parts, so that the journal of the target never waits behind much data.
+          // Sync a large file in parts, so that the target's journal writes never queue behind a lot of data.
           if (scheduled(to).syncs.isFull('copy')) this.sync(to, ended)
           else ended(null)
         })
     this.options.acquire(end - copy.size, (maxBytes) => this.guard(copyChunk(maxBytes))(next))
   }
 
-  /** A failed sync is final, whatever its reason: it must not look like a shortage, after which the pass is repeated. */
+  /**
+   * Syncs a file. Any failure except ENOSPC becomes EIO, so that it is not mistaken for a temporary shortage and
+   * retried.
+   */
   private sync(file: File, done: Done<void>): void {
     file.sync((error) =>
       done(error === null || error.code === 'ENOSPC' ? error : new IoError('EIO', file.path, 'the sync failed', error)),
@@ -294,7 +307,7 @@ interface Transfer {
   readonly to: File
   readonly copy: FileState
   readonly end: number
-  /** The segment if this is its log file, else null. */
+  /** The segment, if the file being copied is its log file. Null for any other file. */
   readonly records: Segment | null
 }
 

@@ -10,7 +10,7 @@ import type { LogDeps } from '../log/log-deps.ts'
 import { encodePartitionMetadata } from './checkpoint-text.ts'
 import type { PartitionDirClaims } from './dir-claims.ts'
 
-/** The value passed with an error; callers check the error first. */
+/** A placeholder result to pass with an error. Callers check the error first, so they never use it. */
 export const NO_LOG = null as unknown as SegmentedLog
 
 /** The log directory in which a log is created. */
@@ -22,14 +22,14 @@ export interface CreationDeps extends LogDeps {
   readonly observe: (() => BatchObserver) | null
 }
 
-/** What creating a log needs from the other partitions of its log directory. */
+/** The state that a new log shares with the other partitions in its log directory. */
 export interface ParentDir {
   readonly claims: PartitionDirClaims
   /** Syncs the log directory. */
   readonly syncDirEntries: Step
 }
 
-/** A log to create, and who waits for it. */
+/** A request to create a log, with its callback. */
 export interface PendingLog {
   readonly request: CreateLog
   readonly done: Done<SegmentedLog>
@@ -42,8 +42,8 @@ export function createLog(deps: CreationDeps, parent: ParentDir, pending: Pendin
 }
 
 /**
- * The same for a group of logs, which share the write of the journal and the sync of the log directory. They are reported in one turn, so
- * their replicas share messages, too. A log that fails does not affect the others.
+ * Creates several logs with one journal write and one sync of the log directory. All are reported in the same turn, so
+ * their replicas can share network messages too. One log's failure does not affect the others.
  */
 export function createLogs(deps: CreationDeps, parent: ParentDir, group: readonly PendingLog[]): void {
   const creations = group.map((pending) => new LogCreation(deps, parent.claims, pending))
@@ -57,13 +57,13 @@ export function createLogs(deps: CreationDeps, parent: ParentDir, group: readonl
   })
 }
 
-/** The steps that create one log. After an error the others are skipped, and `finish` reports it. */
+/** The steps that create one log. After an error, the remaining steps are skipped and `finish` reports the error. */
 class LogCreation {
   private readonly deps: CreationDeps
   private readonly claims: PartitionDirClaims
   private readonly pending: PendingLog
   private error: IoError | null = null
-  /** Null until the log has a directory. */
+  /** The first segment, or null until the log has a directory. */
   private segment: Segment | null = null
 
   constructor(deps: CreationDeps, claims: PartitionDirClaims, pending: PendingLog) {
@@ -72,7 +72,10 @@ class LogCreation {
     this.pending = pending
   }
 
-  /** Begin with the journal. Otherwise a replay could add records of an earlier log of the same partition. */
+  /**
+   * Records the creation in the journal. This comes first, or a replay could add records from an earlier log of the
+   * same partition.
+   */
   record(next: () => void): void {
     const { topicId, partition, startOffset } = this.pending.request
     const { journal, stopped } = this.deps
@@ -80,9 +83,9 @@ class LogCreation {
     else journal.addCreation(journalKey(topicId, partition), startOffset, this.keepingError(next))
   }
 
-  /** `otherSyncs` run beside the sync of the log's own directory. */
+  /** Writes the log's files. `otherSyncs` run in parallel with the sync of the partition directory. */
   writeFiles(otherSyncs: readonly Step[], next: () => void): void {
-    // A creation can wait until after the shutdown, when another node may use the directory.
+    // A queued creation may get here after shutdown, when another node may own the directory, so check before writing.
     this.error ??= this.deps.stopped
     if (this.error !== null) return next()
     const { topic, partition } = this.pending.request
@@ -120,7 +123,8 @@ class LogCreation {
     if (segment === null) return done(error, NO_LOG)
     if (error === null) return done(null, newLog(deps, request, segment))
     deps.files.close(segment)
-    // The caller may never retry. A directory without metadata would stay until the next startup, which moves it aside if it can't be removed now.
+    // Remove the incomplete directory now, because the caller may never retry. If removal fails, the next startup moves
+    // it aside.
     this.claims.abandon(dirName(request.topic, request.partition), segment.dir, () => done(error, NO_LOG))
   }
 
@@ -133,8 +137,8 @@ class LogCreation {
 }
 
 /**
- * Like `replaceSmallFile`, but waits only for the sync. A log directory has few calls in flight, and each takes a turn of the event loop: a busy
- * node would need minutes for a hundred logs.
+ * Like `replaceSmallFile`, but only the sync is asynchronous. Each asynchronous call costs an event loop turn and few
+ * run at once, so a busy node would otherwise need minutes to create a hundred logs.
  */
 function writeMetadata(disk: Disk, dir: string, content: Uint8Array, done: Done<void>): void {
   const path = `${dir}/${PARTITION_METADATA}`
@@ -145,7 +149,7 @@ function writeMetadata(disk: Disk, dir: string, content: Uint8Array, done: Done<
     return done(error as IoError)
   }
   const end: Done<void> = (error) => {
-    // The sync has reported all errors of the write.
+    // Close errors can be ignored, because the sync has already reported any write error.
     if (error === null && file.closeBlocking !== undefined) file.closeBlocking()
     else file.close(() => undefined)
     done(error ?? tryIo(() => disk.renameBlocking(file.path, path)))

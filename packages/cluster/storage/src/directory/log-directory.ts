@@ -49,9 +49,15 @@ import { FileLogCopy } from './log-copy.ts'
 import { DirectoryLoader, type StartupDeps } from './directory-loader.ts'
 import { SettledLogs } from './settled-logs.ts'
 
-/** How long startup waits for file descriptors or memory. Then it fails, so that a node with too low limits does not hang. */
+/**
+ * How long startup waits for file descriptors or memory before it fails. This keeps a node whose limits are too low
+ * from hanging.
+ */
 const OPENING_TIMEOUT_US = 30_000_000
-/** Compaction gets one unit of debt for each such period that a log has waited for it. */
+/**
+ * Each time a log has waited this long for compaction, compaction gains one unit of I/O debt, which raises its share of
+ * the disk.
+ */
 const COMPACTION_DEBT_MS = 60_000
 
 /**
@@ -126,7 +132,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     this.scheduler = new SyncScheduler({
       timers: world.timers,
       failed: (error) => this.fail(error),
-      // In fsync mode the journal reports each group itself.
+      // In fsync mode, the journal calls `roundEnded` after each of its writes instead.
       roundEnded: () => flushMode === 'pagecache' && options.roundEnded?.(),
       intervalUs: flushMode === 'pagecache' && backgroundFlushMs !== undefined ? backgroundFlushMs * 1000 : null,
     })
@@ -185,7 +191,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
       if (error !== null) return done(error)
       reportForeign(world.log, path, slots.unrecognized.map(journalFileName), 'the content is not that of a journal')
       inOrder([replaceJournalId(world.disk, path, journal.id), (ended) => journal.begin(slots, ended)], (failed) => {
-        // A retry reopens its files.
+        // Close the journal on failure, because a retry opens its files again.
         if (failed !== null) return journal.close(() => done(failed))
         this.journal = journal
         this.settled = new SettledLogs(world, path, journal.id, () => this.dirs.logs())
@@ -225,9 +231,11 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   }
 
   /**
-   * Syncs all segments before the journal drops its copy of their changes. It must not drop a truncation that is not applied to the files yet, because
-   * a later one of the same log is not in the journal, or a disk is full. Such a truncation also takes segments out of a running sync, and a crash
-   * restores them. So everything is synced again then.
+   * Syncs all segments before the journal drops its copy of their changes.
+   *
+   * If a truncation is still pending, it waits and then syncs again. The journal must keep a truncation until it
+   * reaches the files, which a full disk or a later unjournaled truncation can delay. A pending truncation also removes
+   * segments from the running sync, although a crash would restore them.
    */
   private syncRemaining(done: Done<void>, schedule?: () => number): void {
     const again = (): void => {
@@ -240,7 +248,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     }, schedule)
   }
 
-  /** `covered` is the first group of the journal that the last checkpoint does not cover. */
+  /** Writes the list of settled logs. `covered` is the first journal group that the last checkpoint does not cover. */
   writeSettled(done: Done<void>, covered?: number): void {
     const { settled } = this
     if (this.failed !== null || settled === null) return done(this.failed)
@@ -285,7 +293,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
 
   forgetStep(name: string): Step | null {
     if (this.settled?.mentions(name) === true) return (ended) => this.writeSettled(ended)
-    // The journal records where the new log begins, so with a journal the checkpoints may stay.
+    // Stale checkpoint entries matter only without a journal, because a journal records where the new log begins.
     if (this.journal === null && this.checkpoints.mentions(name)) return (ended) => this.checkpoint(ended)
     return null
   }
@@ -302,7 +310,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   }
 
   private afterCheckpoint(error: IoError | null, done: Done<void>): void {
-    // A shortage is temporary, and the previous checkpoint is still on disk.
+    // A resource shortage does not fail the directory: it is temporary, and the previous checkpoint is still on disk.
     if (error?.code === 'ENOSPC') this.space.release()
     else if (error !== null && !this.isResourceExhausted(error)) this.fail(error)
     done(error)
@@ -335,12 +343,15 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   readonly caughtUp = (): void => this.options.caughtUp?.()
 
   lowerCheckpoint(done: (error: IoError | null) => void): void {
-    // While the directory is being opened not all logs are known; startup writes the checkpoints when it completes.
+    // Skip the checkpoint during startup, when some logs are still unknown. Startup writes one when it completes.
     if (this.opened) this.checkpoint(done)
     else done(null)
   }
 
-  /** The watchdog keeps running: a failed disk may also hang, and callers give up on their calls only when it is stalled. */
+  /**
+   * Takes the directory offline. The watchdog keeps running, because a failed disk may also hang, and callers give up
+   * only once it is reported as stalled.
+   */
   fail(error: IoError): void {
     if (this.failed !== null) return
     this.failed = error

@@ -5,7 +5,7 @@ import { SegmentedLog } from '../log/partition-log.ts'
 import { type CreationDeps, NO_LOG } from './log-creation.ts'
 import { openPartitionDir } from './log-loader.ts'
 
-/** The complete and synced copy of a log in `future-replicas/`, with what the checkpoints would say about it. */
+/** A complete, synced copy of a log in `future-replicas/`, with the offsets that a checkpoint would record for it. */
 export type CopiedLog = Pick<
   SegmentedLog,
   'dir' | 'topic' | 'topicId' | 'partition' | 'config' | 'logStart' | 'endOffset' | 'highWatermark' | 'cleanedEnd'
@@ -18,10 +18,11 @@ export function installCopy(deps: CreationDeps, copy: CopiedLog, dir: string, do
   const syncCopies: Step = (ended) => disk.syncDir(`${deps.path}/${FUTURE_REPLICAS}`, ended)
   const steps: readonly Step[] = [
     ...(isShortened ? [replaceSmallFile(disk, copy.dir, TOPIC_NAME, new TextEncoder().encode(copy.topic))] : []),
-    // A power failure can undo the rename of a name that is not on disk.
+    // Make the copy's name durable first, or a power loss could undo its rename.
     syncCopies,
     (ended) => disk.remove(dir, ended),
-    // Another move may sync the rename through `future-replicas/`. The removal of the same name must not reach the disk after it.
+    // Sync the removal before the rename. Otherwise another move's sync of `future-replicas/` could persist the rename
+    // first, and the removal of the same name would follow it.
     (ended) => disk.syncDir(deps.path, ended),
     (ended) => disk.rename(copy.dir, dir, ended),
     (ended) => disk.syncDir(deps.path, ended),

@@ -27,7 +27,7 @@ export interface LoadRequest {
   readonly remover: FileRemover
   readonly background: BackgroundWork
   readonly flushMode: FlushMode
-  /** The last process had everything below the high watermark on disk. */
+  /** Whether the previous process had synced everything below the high watermark. */
   readonly wasSynced: boolean
   readonly dir: string
   /** `<topic>-<partition>`, the log's name in the checkpoints. */
@@ -35,16 +35,18 @@ export interface LoadRequest {
   readonly topic: string
   readonly partition: number
   readonly checkpoints: Checkpoints
-  /** The last shutdown was clean: segments are read only if the directory contradicts the checkpoints. */
+  /**
+   * Whether the last shutdown was clean. If so, segments are read only if the directory contradicts the checkpoints.
+   */
   readonly clean: boolean
   readonly known: (topicId: Uuid, partition: number) => boolean
-  /** The topic of the logs with this id that are open already, and in the checkpoints. */
+  /** Looks up the name for a topic ID among the checkpointed logs that are already open. */
   readonly topicOf: (topicId: Uuid) => string | undefined
   /** The log's state when it was last fully synced; null if that is unknown, or after a clean shutdown. */
   readonly settled: SettledLog | null
   /** Runs before a recovery changes any file. */
   readonly beforeRecovery: (done: Done<void>) => void
-  /** The journal's changes of a log; null if it has none. */
+  /** Returns the journaled changes to a log, or null if there are none. */
   readonly changes: (topicId: Uuid, partition: number) => LogChanges | null
 }
 
@@ -57,13 +59,13 @@ export type OpenedPartitionDir =
       /** Changes in the journal that are still to be replayed. */
       readonly changes: LogChanges | null
       readonly expected: ExpectedLog
-      /** The log is unchanged since it had this state; else null. */
+      /** The log's entry in the list of settled logs, or null unless the log still matches that entry. */
       readonly settled: SettledLog | null
       readonly listing: DirListing
     }
   /** The creation of the log was not finished, and nothing was appended. */
   | { readonly kind: 'unfinished' }
-  /** It has a log that cannot be used. */
+  /** The directory holds a log that cannot be used. */
   | { readonly kind: 'stray'; readonly reason: string }
   /** Nothing proves that this node created the directory. */
   | { readonly kind: 'foreign'; readonly reason: string; readonly isUnreadable?: true }
@@ -94,7 +96,8 @@ class LogLoader {
   start(): void {
     const { disk } = this.request.world
     disk.list(this.dir, (error, entries) => {
-      // After a clean shutdown the checkpoints know all logs.
+      // After a clean shutdown every log is in the checkpoints, so an unreadable directory that is not listed is not
+      // ours.
       if (error?.code === 'EACCES' && this.request.clean && !this.isCheckpointed)
         return this.done(null, { kind: 'foreign', reason: 'it cannot be read', isUnreadable: true })
       if (error !== null) return this.fail(error)
@@ -163,7 +166,7 @@ class LogLoader {
   }
 
   private withoutTopicId(entries: readonly DirEntry[]): void {
-    // Anyone may have created an empty directory with a plain name. A new log with this name uses it.
+    // An empty directory with a plain name may not be ours, so leave it. A new log with that name will reuse it.
     const isOwn = entries.length > 0 || !this.dir.endsWith(`/${this.request.name}`)
     if (isOwn && hasNoData(entries)) this.done(null, { kind: 'unfinished' })
     else if (this.isCheckpointed || this.listing.hasMetadata)
@@ -213,7 +216,7 @@ class LogLoader {
         { epochs: epochs ?? new LeaderEpochCache(), endOffset: expected.recoveryPoint },
         null,
       )
-    // A log that was modified while no node used it can lack any part, so all of it is read.
+    // If the files were modified while the node was down, any part may be missing, so read the whole log.
     this.recover(segments, isChanged ? null : epochs)
   }
 
@@ -229,8 +232,9 @@ class LogLoader {
   }
 
   /**
-   * Removes the segments below the log start, and calls `next` with the others. The last process was deleting them, and some may already be missing.
-   * It may have exited before the names of the others were on disk, and a power loss would restore the old names.
+   * Finishes the previous process's deletion of the segments below the log start, and calls `next` with the remaining
+   * segments. Some files may already be gone. It syncs the directory first, because a power loss could still revert the
+   * names of the remaining segments.
    */
   private dropBelow(logStart: number, next: (segments: Segment[]) => void): void {
     const { world, remover, background } = this.request
@@ -257,8 +261,8 @@ class LogLoader {
   }
 
   /**
-   * An earlier process found damage. The log stays quarantined, without another check, until it is replaced. If it was repaired, all of it
-   * is read.
+   * Opens a log that an earlier process quarantined. It stays quarantined without another check until it is replaced. A
+   * repaired log is read in full instead.
    */
   private openQuarantined(epochs: LeaderEpochCache | null): void {
     readSmallFile(this.request.world.disk, `${this.dir}/${QUARANTINED}`, (error, bytes) => {
@@ -272,7 +276,10 @@ class LogLoader {
     })
   }
 
-  /** The directory has no segments: either records are lost, or the log never had any and gets its first file again. */
+  /**
+   * Opens a directory without segments. Either its records were lost, or the log was empty and its first file is
+   * recreated.
+   */
   private openWithoutSegments(): void {
     const { syncedEnd, highWatermark, logStart, changes, journaledFrom } = this.expected
     // Records in the journal are not lost; the replay restores them.
@@ -284,8 +291,9 @@ class LogLoader {
   }
 
   /**
-   * The log was restarted. The journal has all records since then, except those that were written to the segments unbuffered (as with `writeThrough`). So the segments are used if they are those of the
-   * new log and have records of a leader epoch that the old one did not have.
+   * Opens a log that was emptied and restarted at a new offset. The journal has every record since then, except
+   * unbuffered appends (as with `writeThrough`). To preserve those, the segments are kept if they belong to the new log
+   * and contain a leader epoch that the old log did not have.
    */
   private openEmptied(segments: Segment[], { initialOffset, removedEpoch }: LogChanges): void {
     const restart = (): void => this.openRestarted(initialOffset ?? 0)
@@ -333,7 +341,7 @@ class LogLoader {
     })
   }
 
-  /** `accepts` may reject the recovered segments, and then opens the log in another way. */
+  /** Runs crash recovery on the segments. If `accepts` rejects the result, it must open the log some other way. */
   private recover(
     segments: Segment[],
     epochs: LeaderEpochCache | null,
@@ -347,7 +355,7 @@ class LogLoader {
     const request = { disk: world.disk, files, remover, flushMode, wasSynced, ...log }
     const ended: Done<RecoveryResult> = (error, recovered) => {
       if (error !== null) {
-        // A retry has its own segments.
+        // Close the files, because a retry creates new segment objects.
         for (const segment of segments) files.close(segment)
         return this.fail(error)
       }
@@ -360,7 +368,7 @@ class LogLoader {
     this.finish(segments, recovered, recovered)
   }
 
-  /** `recovered` is null if the segments were not read. */
+  /** Finishes opening the log. `recovered` is null if the segments were not read. */
   private finish(
     segments: Segment[],
     { epochs, endOffset }: Pick<RecoveryResult, 'epochs' | 'endOffset'>,
@@ -385,7 +393,7 @@ class LogLoader {
       dir,
       segments,
       epochs,
-      // The checkpoints of a quarantined log show a repair which offsets were in use.
+      // A quarantined log keeps its checkpointed offsets, so that a repair knows which offsets were in use.
       logStart: quarantined !== null && expected.isStartKnown ? expected.logStart : logStart,
       endOffset,
       durableEnd: endOffset,

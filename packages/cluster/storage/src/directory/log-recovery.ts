@@ -11,7 +11,9 @@ import { type BatchBoundary, firstBatchProblem, type Segment, segmentAt } from '
 import { LeaderEpochCache } from '../log/leader-epoch-cache.ts'
 import { syncIndexes } from '../log/sync.ts'
 
-/** The topic's own interval is not known during recovery. An index is correct with any interval. */
+/**
+ * A fixed index interval, because the topic's setting is unknown during recovery. Any interval gives a correct index.
+ */
 const INDEX_INTERVAL_BYTES = 4096
 
 export interface RecoveryRequest {
@@ -19,31 +21,39 @@ export interface RecoveryRequest {
   readonly files: OpenFiles
   readonly remover: FileRemover
   readonly flushMode: FlushMode
-  /** The last process had everything below the high watermark on disk. */
+  /** Whether the previous process had synced everything below the high watermark. */
   readonly wasSynced: boolean
   readonly dir: string
-  /** By base offset; at least one. */
+  /** The log's segments, sorted by base offset. There is at least one. */
   readonly segments: Segment[]
-  /** Null if the checkpoint is missing or damaged: then the whole log is read. */
+  /**
+   * The checkpointed leader epochs. If the checkpoint is missing or damaged, this is null and the whole log is read.
+   */
   readonly epochs: LeaderEpochCache | null
   readonly recoveryPoint: number
-  /** The records below were on disk. At least the recovery point. */
+  /** The offset below which records were synced. It is never below the recovery point. */
   readonly syncedEnd: number
   readonly highWatermark: number
-  /** The journal has the records after `syncedEnd`, and is replayed next. So it is not corruption if they are missing here. */
+  /**
+   * Whether the journal will replay the records after `syncedEnd`. If so, their absence from the segments is not
+   * corruption.
+   */
   readonly journaled: boolean
-  /** The log was truncated since its indexes were synced: the two index files may not match, and are rebuilt. */
+  /**
+   * Whether the log was truncated since its indexes were synced. If so, the two index files may disagree, and are
+   * rebuilt.
+   */
   readonly truncated: boolean
   /** Records from this offset on may be readable, but may not be on disk. */
   readonly unsyncedFrom: number
-  /** A read has failed before. */
+  /** Whether this recovery is a retry after a read error. */
   readonly isRetry?: boolean
 }
 
 export interface RecoveryResult {
   readonly epochs: LeaderEpochCache
   readonly endOffset: number
-  /** The reason if the log is damaged, and then its files were not changed; else null. */
+  /** Why the log is quarantined, or null if it is not. The files of a quarantined log are left unchanged. */
   readonly quarantined: string | null
   readonly lostBytes: number
   /** Why the log was truncated to its current end; empty if it was intact. */
@@ -51,10 +61,11 @@ export interface RecoveryResult {
 }
 
 /**
- * Recovers a log after a crash: checks its batches from the recovery point on, and rebuilds the indexes and epochs of that part. Damage at
- * or after the last offset that is known to have been synced is a torn tail, which is removed. Damage before it quarantines the log, and no
- * file is changed. Ends with a sync, because data that can be read after a crash may still be in memory only. Fails when the files cannot
- * be read or synced.
+ * Recovers a log after a crash: checks its batches from the recovery point on, and rebuilds their indexes and epochs.
+ *
+ * Damage beyond the synced part of the log is a torn tail, and is truncated. Damage within the synced part quarantines
+ * the log, and no file is changed. Recovery ends with a sync, because data that is readable after a crash may be only
+ * in the page cache. Fails if the files cannot be read or synced.
  */
 export function recoverLog(request: RecoveryRequest, done: Done<RecoveryResult>): void {
   new LogRecovery(request, done).start()
@@ -77,7 +88,8 @@ class LogRecovery {
     this.request = request
     this.done = done
     const from = request.epochs === null ? 0 : request.recoveryPoint
-    // Include the segment that ends there: it may still have records that a truncation in the journal removed.
+    // Include a segment that ends exactly at `from`, because it may still hold records that a journaled truncation
+    // removed.
     this.firstScanned = request.segments.indexOf(segmentAt(request.segments, from - 1))
     this.epochs = request.epochs ?? new LeaderEpochCache()
     this.next = (request.segments[this.firstScanned] as Segment).baseOffset
@@ -101,13 +113,16 @@ class LogRecovery {
       return this.failed(error)
     }
     this.next = start.endOffset
-    // The batches that are read next add the later epochs again.
+    // Drop the later epochs. The scan adds them again as it reads their batches.
     epochs.truncateFromEnd(this.next)
     if (start.epoch >= 0 && start.epoch !== epochs.lastEpoch) return this.startWithoutEpochCache()
     this.walk(this.firstScanned, start.position)
   }
 
-  /** The log contradicts the epoch checkpoint, which has no checksum. Ignore the checkpoint and read the whole log. */
+  /**
+   * Restarts recovery and reads the whole log, because the log contradicts the epoch checkpoint. That file has no
+   * checksum, so it may be wrong.
+   */
   private startWithoutEpochCache(): void {
     recoverLog({ ...this.request, epochs: null }, this.done)
   }
@@ -117,7 +132,7 @@ class LogRecovery {
     if (segment === undefined) return this.finishCheck(at - 1, null)
     if (at > this.firstScanned) {
       segment.index.reset()
-      // Segments follow each other without a hole. If this one begins elsewhere, the end of the one before is lost.
+      // Segments are contiguous, so an unexpected base offset means that the end of the previous segment was lost.
       if (segment.baseOffset !== this.next) {
         this.detail = `the next segment begins at offset ${segment.baseOffset} instead of ${this.next}`
         return this.finishCheck(at, 0)
@@ -126,7 +141,8 @@ class LogRecovery {
     readFirstHeader(this.request.disk, segment.logPath, (error, header) => {
       if (error !== null) return this.failed(error)
       const mismatch = firstBatchProblem(header, segment.baseOffset)
-      // A segment that was never synced may contain anything after a power loss, and the journal has its records.
+      // A mismatch counts only in a synced segment. An unsynced one may contain anything after a power loss, and the
+      // journal has its records.
       const { journaled, unsyncedFrom } = this.request
       const wasDurable = !journaled || segment.baseOffset < unsyncedFrom
       if (mismatch !== null && wasDurable) return this.finish(`${segment.logPath}: ${mismatch}`, 0)
@@ -168,7 +184,10 @@ class LogRecovery {
     return true
   }
 
-  /** Decides what to do after the check. It ended in segment number `at`, at `position`, or at the end of the log if that is null. */
+  /**
+   * Acts on the result of the scan, which stopped in segment number `at`, at `position`. A null position means that it
+   * reached the log end.
+   */
   private finishCheck(at: number, position: number | null): void {
     const { syncedEnd, highWatermark, wasSynced, journaled } = this.request
     // In page-cache mode records below the high watermark may not be synced yet, so a missing tail is not corruption.
@@ -185,8 +204,9 @@ class LogRecovery {
   }
 
   /**
-   * After a failed read the indexes below the recovery point are rewritten, too, and a power loss can leave them incomplete. Without the
-   * epoch checkpoint the next startup rebuilds them. That file is written again once they are synced.
+   * Removes the epoch checkpoint, so that the next startup rebuilds all indexes. A retry after a read error also
+   * rewrites the indexes below the recovery point, and a power loss could leave them incomplete. The checkpoint is
+   * written again once they are synced.
    */
   private removeEpochs(done: Done<void>): void {
     const { disk, dir } = this.request
@@ -197,8 +217,8 @@ class LogRecovery {
 
   private accept(at: number, position: number | null): void {
     if (position === null) return this.conclude(at, null)
-    // Sync the truncated indexes first. If this recovery is interrupted after the truncation, the log can look as it did at its last checkpoint,
-    // and then the next startup trusts them.
+    // Sync the truncated indexes first. If recovery is interrupted after the truncation, the log may match its last
+    // checkpoint again, and the next startup would trust the indexes.
     const { segments, disk } = this.request
     syncIndexes(disk, segments[this.firstScanned] as Segment, (error) => {
       if (error === null) this.conclude(at, position)
@@ -212,7 +232,7 @@ class LogRecovery {
       if (position !== null) lostBytes = this.truncate(at, position)
       this.flushIndexes()
     } catch (error) {
-      // The disk rejects writes. That does not mean that the log is corrupt.
+      // Report a write error without quarantining the log, because it does not mean that the log is corrupt.
       if (!(error instanceof IoError)) throw error
       return this.done(error, this.outcome(null, lostBytes))
     }
@@ -257,7 +277,8 @@ class LogRecovery {
         if (segment !== last) segment.index.finish()
         segment.index.flush(disk)
       } catch (error) {
-        // Continue: the entries stay in memory, and an incomplete index file is rebuilt when it is needed. After a shortage it would seem complete.
+        // Ignore most write errors: the entries stay in memory, and an incomplete index file is rebuilt on use. Rethrow
+        // a resource shortage, because the file would then look complete.
         if (!(error instanceof IoError) || isResourceShortage(error)) throw error
       }
     }
@@ -283,8 +304,9 @@ class LogRecovery {
   }
 
   /**
-   * Rewrites all data that may not be on disk. If a sync of the earlier process failed, the kernel marked the pages as clean: they can
-   * be read, but another sync does not write them. Page-cache mode gives no guarantee that needs this.
+   * Rewrites all data that may not be on disk. If a sync failed in the previous process, the kernel marked the pages
+   * clean: they are readable, but no later sync writes them. Page-cache mode skips this, because it does not promise
+   * that durability.
    */
   private rewriteUnsynced(done: Done<void>): void {
     const { segments, disk, flushMode } = this.request
@@ -329,7 +351,7 @@ export function readFirstHeader(disk: Disk, path: string, done: Done<Uint8Array>
   })
 }
 
-/** Reads a part of a file and writes it to the same place. It is on disk when `done` is called. */
+/** Reads a range of a file and writes it back to the same position. The data is on disk when `done` is called. */
 function rewriteInPlace(
   disk: Disk,
   path: string,

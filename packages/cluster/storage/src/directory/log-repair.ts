@@ -35,13 +35,13 @@ export interface RepairRequest {
   readonly dir: string
   /** Reports what is lost, and changes nothing. */
   readonly dryRun: boolean
-  /** Called before each segment is read, with the bytes of those before it and of all. */
+  /** Called before each segment is read, with the bytes read so far and the total. */
   readonly onProgress?: (bytes: number, total: number) => void
 }
 
 /**
- * `open`: the log directory was not closed cleanly, so its journal may have records that the log lacks. `whole`: every record can be read, and
- * nothing was changed.
+ * The result of a repair. `open` means that the log directory was not closed cleanly, so its journal may have records
+ * that the log lacks. `whole` means that every record is readable and nothing was changed.
  */
 export type RepairOutcome =
   | { readonly kind: 'open' }
@@ -89,15 +89,15 @@ type SegmentContent = (BatchRun | Uint8Array)[]
 class Repair {
   private readonly request: NamedRequest
   private readonly listing: DirListing
-  /** The segments of the repaired log. Rescued records begin the last one. */
+  /** The segments of the repaired log. Any records rescued from the journal start the last segment. */
   private segments: readonly SegmentFile[]
-  /** In the order in which they are written. */
+  /** The files that the repair changes, in write order. */
   private readonly files: RepairedFile[] = []
   private readonly notes = new RepairNotes()
   private logStart = 0
-  /** The log had records up to here. */
+  /** The offset up to which the log is known to have had records. */
   private knownEnd: number
-  /** The end of what was read until now, and the leader epoch there. */
+  /** The offset after the last batch read so far. */
   private next = 0
   private epoch = -1
   /** The last leader epoch of the log, according to the checkpoint; Infinity without one. */
@@ -147,7 +147,8 @@ class Repair {
     const steps: readonly Step[] = [
       mark(this.notes.text),
       (ended) => eachLimited(this.files, 1, (file, next) => writer.write(file, next), ended),
-      // The checkpoint lacks the epochs of the rescued batches, and another repair would trust it. The next startup writes it again.
+      // Remove the epoch checkpoint: it lacks the epochs of the rescued batches, and a later repair would trust it. The
+      // next startup recreates it.
       ...(rescued === null ? [] : [remove(LEADER_EPOCHS), remove(rescuedFileName(rescued))]),
       mark(REPAIRED),
     ]
@@ -189,7 +190,7 @@ class Repair {
     )
   }
 
-  /** Decides where the log begins, and adds a file if the first one is missing. */
+  /** Determines the log's first offset, and adds a segment if the first one is missing. */
   private begin(): IoError | null {
     const { logStart, knownEnd } = this
     // Segments that end at or below the log start were being deleted.
@@ -218,8 +219,8 @@ class Repair {
   }
 
   /**
-   * The latest leader epoch that a segment can have. Large appends before the rescued records may be newer than the checkpoint, so the first batch
-   * of the next file is included.
+   * Finds the highest leader epoch that a segment may contain. Large appends before the rescued records may be newer
+   * than the epoch checkpoint, so it also considers the first batch of the next file.
    */
   private findLastEpoch(at: number, done: Done<number>): void {
     const { disk, dir } = this.request
@@ -253,15 +254,15 @@ class Repair {
   }
 
   /**
-   * Builds the last segment from the rescued records, which replace what the segments have at their offsets, as in a replay. After them
-   * the segments may have batches that were not in the journal yet.
+   * Builds the last segment from the records rescued from the journal. As in a replay, they replace any records at the
+   * same offsets. Later batches that were not journaled yet are taken from the segments.
    */
   private readRescued(rescued: RescuedFile, done: Done<void>): void {
     const { dir } = this.request
     const { segments } = this.listing
     const parts: SegmentContent = []
     const take = (name: string, size: number, lowestEpoch: number): Step => {
-      // The checkpoint of the leader epochs is older than these batches.
+      // The epoch checkpoint predates these batches, so it cannot limit their epochs.
       const limits = {
         below: Number.POSITIVE_INFINITY,
         expectedEnd: this.knownEnd,
@@ -285,7 +286,7 @@ class Repair {
       const { baseOffset } = rescued
       const size = segments.find((one) => one.baseOffset === baseOffset)?.size ?? null
       const replaced = segments.filter((one) => one.baseOffset > baseOffset).map((one) => ({ ...one, parts: null }))
-      // It is written first, because it has parts of the others.
+      // Write the new segment first, because it copies data from the files that are changed after it.
       this.files.unshift({ baseOffset, size, parts }, ...replaced)
       done(this.checkLength(baseOffset))
     })
@@ -303,7 +304,7 @@ class Repair {
     })
   }
 
-  /** The gap up to this offset if records are missing there, else nothing. */
+  /** Returns gap batches for the missing records up to offset `to`, if there are any. */
   private gapUntil(to: number): readonly Uint8Array[] {
     const from = this.next
     if (to <= from) return []
@@ -312,7 +313,7 @@ class Repair {
     return [encodeGap({ baseOffset: from, lastOffset: to - 1, leaderEpoch: Math.max(this.epoch, 0) })]
   }
 
-  /** The number of offsets in a segment is limited. */
+  /** Returns an error if the segment would span more than `MAX_OFFSETS` offsets. */
   private checkLength(baseOffset: number): IoError | null {
     if (this.next - baseOffset <= MAX_OFFSETS) return null
     const detail = `${this.next - baseOffset} consecutive offsets are missing, too many to repair the log`

@@ -8,30 +8,33 @@ import { PartitionDirClaims, randomHex } from './dir-claims.ts'
 import { createLog, createLogs, type CreationDeps, NO_LOG, type ParentDir, type PendingLog } from './log-creation.ts'
 import { type CopiedLog, installCopy } from './log-installation.ts'
 
-/** If this many logs wait for their creation, they are created together. */
+/** When this many log creations are queued, they run together as one group. */
 const GROUP_LOGS = 128
 
 /** The parent log directory. */
 export interface PartitionDirDeps extends CreationDeps {
   readonly closing: boolean
-  /** Returns the step that removes an earlier log with this name from the log directory's files; null if they mention none. */
+  /**
+   * Returns a step that removes an earlier log of this name from the directory's metadata files, or null if they do not
+   * list one.
+   */
   forgetStep(name: string): Step | null
 }
 
 /**
- * The logs of a log directory, and their partition directories. A deleted log releases its name at once, unless a shortage prevents that, and a
- * new log can then reuse it.
+ * Tracks the logs of a log directory and their partition directories. A deleted log's name is free for reuse at once,
+ * unless a resource shortage delays the rename.
  */
 export class PartitionDirs {
   private readonly directory: PartitionDirDeps
-  /** Syncs all earlier name changes. */
+  /** Syncs the log directory, which makes all earlier creations and renames in it durable. */
   private readonly syncDirEntries: Step
   private readonly claims: PartitionDirClaims
   private readonly open = new Map<string, SegmentedLog>()
   /** The logs being created, each with the callbacks that wait for it. */
   private readonly creating = new Set<(() => void)[]>()
   private readonly creationQueue: PendingLog[] = []
-  /** The names of deleted logs whose directories could not be renamed yet, each with the shortage. */
+  /** The deleted logs whose directories could not be renamed yet, by name, with the error that prevented it. */
   private readonly pendingDeletes = new Map<string, IoError>()
 
   constructor(directory: PartitionDirDeps) {
@@ -68,7 +71,7 @@ export class PartitionDirs {
     }
   }
 
-  /** Counts a log as being created until it is reported. */
+  /** Tracks a log creation as in progress until its callback is called. */
   private track({ request, done }: PendingLog): PendingLog {
     const waiting: (() => void)[] = []
     this.creating.add(waiting)
@@ -85,8 +88,9 @@ export class PartitionDirs {
   }
 
   /**
-   * Calls `done` when all logs that are being created now exist or have failed. The journal may have their start offsets, which a checkpoint would not
-   * have: after a crash a log that begins above offset 0 would seem to have lost records.
+   * Calls `done` once all current log creations have succeeded or failed. A checkpoint must wait for them, because
+   * until then only the journal has their start offsets. Without that, a log that starts above offset 0 would seem to
+   * have lost records after a crash.
    */
   awaitCreations(done: Done<void>): void {
     let missing = this.creating.size
@@ -123,7 +127,7 @@ export class PartitionDirs {
     if (accepted.length > 0) this.createNow(accepted)
   }
 
-  /** Makes a complete copy one of these logs. The checkpoints have it when `done` is called. */
+  /** Installs a finished copy as a log of this directory. The log is in the checkpoints when `done` is called. */
   install(copy: CopiedLog, done: Done<PartitionLog>): void {
     const { directory, claims } = this
     const name = dirName(copy.topic, copy.partition)
@@ -145,7 +149,8 @@ export class PartitionDirs {
     const { directory } = this
     const { journal } = directory
     this.adopt(log)
-    // The entry changes nothing. Its group records that the entries of an earlier log of this partition are obsolete.
+    // Add a no-op entry to force a journal write. That write marks the entries of any earlier log of this partition as
+    // obsolete.
     journal?.addChange(log, { op: 'trim', from: log.logStart })
     inOrder(
       [(ended) => directory.checkpoint(ended), (ended) => (journal === null ? ended(null) : journal.flush(ended))],
@@ -160,7 +165,8 @@ export class PartitionDirs {
     const { directory } = this
     const { world, space, remover, path } = directory
     const own = this.unregister(log)
-    // If the log has moved, its compactions no longer erase what this journal has of it.
+    // Erase the journal's copy of the records to honor `max.compaction.lag.ms`. If the log has moved to another disk,
+    // its compactions no longer do that.
     if (hasMaxLag(own)) directory.journal?.eraseSoon()
     const target = `${path}/${deletedDirName(own.topic, own.partition, randomHex(world))}`
     const rename = (): IoError | null => {
@@ -179,7 +185,8 @@ export class PartitionDirs {
       directory.retryOnExhaustion(this.syncDirEntries),
     ]
     inOrder(steps, (error) => {
-      // If the log directory is closed during a shortage, the next startup finds a log that belongs to no topic.
+      // Ignore a resource shortage during shutdown. The next startup then finds the log and sees that it belongs to no
+      // topic.
       if (error !== null && !(directory.closing && isResourceShortage(error))) directory.fail(error)
     })
   }

@@ -2,7 +2,7 @@ import type { IoError, Timer, World } from '@millrace/base'
 
 const LOG_INTERVAL_US = 1_000_000
 
-/** Logs the progress of the check after a crash once a second, because it may take a while. */
+/** Logs the progress of crash recovery once a second, because it may take a while. */
 export class RecoveryProgress {
   private checked = 0
   private readonly world: World
@@ -28,7 +28,7 @@ export class RecoveryProgress {
     this.checked++
   }
 
-  /** Logs nothing where `begin` was not called. */
+  /** Ends the progress reports. Does nothing if `begin` was never called. */
   end(failed: IoError | null): void {
     if (this.timer === null) return
     this.timer.cancel()

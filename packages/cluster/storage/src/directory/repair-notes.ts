@@ -7,8 +7,8 @@ export interface LostOffsets {
 }
 
 /**
- * What a repair has to report. It is written to the file `quarantined` before any other file changes: after an interruption the gaps
- * look like those of a compaction.
+ * The report of a repair. It is written to the `quarantined` file before any other file changes, because the gaps left
+ * by an interrupted repair look like compaction gaps.
  */
 export class RepairNotes {
   /** The names of the copies of damaged files. */
@@ -16,7 +16,7 @@ export class RepairNotes {
   private readonly found: LostOffsets[] = []
   private readonly earlier: LostOffsets[] = []
 
-  /** Sorted; adjacent ranges are merged. */
+  /** The lost offset ranges, sorted, with adjacent ranges merged. */
   get lost(): readonly LostOffsets[] {
     const joined: LostOffsets[] = []
     for (const { from, to } of this.found.toSorted((a, b) => a.from - b.from)) {
@@ -31,7 +31,9 @@ export class RepairNotes {
     return [INTERRUPTED, ...lost, ...this.copies.map((name) => `copy ${name}`)].join('\n')
   }
 
-  /** Loads the notes of an interrupted repair, if the text has any. It may not have made all of its copies and gaps. */
+  /**
+   * Loads the notes of an interrupted repair, if `text` has any. They may list copies and gaps that were never created.
+   */
   resume(text: string, exists: (name: string) => boolean): void {
     for (const [, from, to] of text.matchAll(/^lost (\d+) (\d+)$/gm))
       this.earlier.push({ from: Number(from), to: Number(to) })
@@ -42,7 +44,7 @@ export class RepairNotes {
     this.found.push({ from, to })
   }
 
-  /** The log has a gap. Its offsets are lost if the interrupted repair created it. */
+  /** Handles a gap found in the log. Its offsets count as lost only if an interrupted repair created it. */
   sawGap(from: number, to: number): void {
     if (this.earlier.some((range) => range.from <= from && to <= range.to)) this.addLost(from, to)
   }

@@ -31,7 +31,10 @@ export class RepairWriter {
     this.taken = new Set(entries.map(({ name }) => name))
   }
 
-  /** The copy of an earlier repair may have the only bytes of records that were lost then. So later ones get a number. */
+  /**
+   * Returns an unused name for the copy of a damaged segment. Later copies are numbered, because an earlier repair's
+   * copy may hold all that is left of lost records.
+   */
   copyName(baseOffset: number): string {
     const first = segmentFileName(baseOffset, 'log') + DAMAGED_FILE
     let name = first
@@ -39,12 +42,12 @@ export class RepairWriter {
     return name
   }
 
-  /** Replaces or removes a segment at once. The change is on disk when `done` is called. */
+  /** Atomically replaces or removes a segment. The change is on disk when `done` is called. */
   write({ baseOffset, size, parts }: RepairedFile, done: Done<void>): void {
     const { disk, dir } = this
     const path = `${dir}/${segmentFileName(baseOffset, 'log')}`
     const copy = `${dir}/${this.copyName(baseOffset)}`
-    // The next startup creates the indexes again.
+    // Remove the indexes. The next startup rebuilds them.
     const remove = (kind: 'index' | 'timeindex'): Step => {
       const index = `${dir}/${segmentFileName(baseOffset, kind)}`
       return (ended) => disk.remove(index, (error) => ended(error?.code === 'ENOENT' ? null : error))
@@ -57,7 +60,7 @@ export class RepairWriter {
     inOrder([...steps, syncDirEntries], done)
   }
 
-  /** The file gets its name when it is complete. */
+  /** Writes a file under a temporary name, and renames it when it is complete. */
   private create(path: string, parts: readonly (FileRange | Uint8Array)[]): Step {
     const provisional = path + PROVISIONAL_SUFFIX
     return (done) =>

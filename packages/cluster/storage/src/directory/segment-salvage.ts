@@ -26,7 +26,7 @@ export interface SalvageRequest {
   readonly expectedEnd: number
   /** The leader epoch of the last batch in the segments before; -1 if there is none. */
   readonly epoch: number
-  /** No batch of the log has a later leader epoch, as far as is known. */
+  /** The highest leader epoch that the log is known to have. */
   readonly knownEpoch: number
   /** Receives the offsets of each gap in the file. */
   readonly sawGap: (from: number, to: number) => void
@@ -56,7 +56,7 @@ class RunSearch {
   private readonly runs: BatchRun[] = []
   private next: number
   private epoch: number
-  /** The last batch found. The next one decides whether it is kept. */
+  /** The most recently found batch. Whether it is kept depends on the batch that follows it. */
   private last: Batch | null = null
 
   constructor(disk: Disk, request: SalvageRequest, done: Done<readonly BatchRun[]>) {
@@ -114,7 +114,7 @@ class RunSearch {
     const { baseOffset: first, below } = this.request
     const limit = Math.min(below, first + MAX_OFFSETS)
     for (let at = 0; at <= bytes.length - BATCH_HEADER_BYTES; at++) {
-      // Most positions fail this test, which is cheap.
+      // Check the magic byte first, because that cheaply rules out most positions.
       if (magic(bytes, at) !== 2) continue
       const base = baseOffset(bytes, at)
       if (base >= first && base < limit && headerProblem(bytes, at, remaining - at) === null) return at

@@ -18,10 +18,13 @@ import { encodeSettledLogs, type SegmentSizes, type SettledLog } from '../journa
 import type { SegmentedLog } from '../log/partition-log.ts'
 
 /**
- * Writes a file that lists the fully synced logs of a log directory. Crash recovery need not check a log in it that has no
- * changes in the journal and whose files have the same sizes: a change that the journal lacks always makes a file longer or adds one,
- * because a truncation down to a recovery point waits for the journal. The file belongs to one journal, and each checkpoint of the journal
- * replaces it before the journal discards anything.
+ * Writes the file that lists the fully synced ("settled") logs of a log directory.
+ *
+ * Crash recovery can skip a listed log if the journal has no changes to it and its file sizes match. This is safe
+ * because an unjournaled change always grows or adds a file: a truncation down to a recovery point waits for the
+ * journal.
+ *
+ * The file is valid for one journal only. Each checkpoint replaces it before the journal discards anything.
  */
 export class SettledLogs {
   private readonly disk: Disk
@@ -32,7 +35,7 @@ export class SettledLogs {
   private readonly lines = new WeakMap<SegmentedLog, CachedEntry>()
   private firstNeeded = 1
   private ended: IoError | null = null
-  /** The partitions that the file on disk may mention. */
+  /** The partitions that may appear in the file on disk. */
   private mentioned = new Set<string>()
   private readonly writeNext = coalesce((done) => {
     runInTurns(this.timers, batchSteps(LIMITS.settledLogsPerTurn, this.prepare()), () => this.writeNow(done))
@@ -46,7 +49,7 @@ export class SettledLogs {
     this.logs = logs
   }
 
-  /** Whether the file on disk may mention this partition, also if its log was removed meanwhile. */
+  /** Whether this partition may appear in the file on disk, even if its log has since been removed. */
   mentions(name: string): boolean {
     return this.mentioned.has(name)
   }
@@ -57,12 +60,15 @@ export class SettledLogs {
     this.writeNext(done)
   }
 
-  /** The directory has failed or is closed. A write that has not reached the disk yet fails with this error. */
+  /** Call this when the directory fails or closes. Writes that have not reached the disk yet fail with `error`. */
   end(error: IoError): void {
     this.ended ??= error
   }
 
-  /** The file must have all logs as of one moment. So their entries are made beforehand, and only those that change meanwhile are made again. */
+  /**
+   * Formats and caches the entries in small steps. The file must capture all logs at one instant, and the cache leaves
+   * only the changed entries to format then.
+   */
   private *prepare(): Steps {
     let bytes = 0
     for (const log of Array.from(this.logs())) {
@@ -93,7 +99,7 @@ export class SettledLogs {
     })
   }
 
-  /** The log's entry; null if part of it may not be on disk. */
+  /** Formats a log's entry, or returns null if the log is not fully synced. */
   private formatEntry(log: SegmentedLog): string | null {
     const segment = syncedSegmentSizes(log)
     if (segment === null) return null
@@ -111,7 +117,7 @@ export class SettledLogs {
   }
 }
 
-/** The entry of a log, and what it was made from. */
+/** A formatted entry, with the log state that it was built from. */
 interface CachedEntry {
   readonly generation: number
   readonly endOffset: number
@@ -120,7 +126,9 @@ interface CachedEntry {
   readonly text: string
 }
 
-/** The sizes of the last segment's files if the whole log is on disk, and all checkpoints agree with it; else null. */
+/**
+ * Returns the file sizes of the last segment, or null unless the log is fully synced and all checkpoints agree with it.
+ */
 function syncedSegmentSizes(log: SegmentedLog): SegmentSizes | null {
   const { active, endOffset, epochs } = log
   const { index, size, baseOffset } = active
@@ -149,7 +157,7 @@ function encodeState({ snapshots, endOffset }: SegmentedLog): string | null {
   return null
 }
 
-/** Whether the files of the log are those that it had when it was written to the file. */
+/** Whether a log's files still match its entry in the list of settled logs. */
 export function isUnchanged({ segment, endOffset }: SettledLog, listing: DirListing): boolean {
   const { segments, snapshots, leftovers, provisional, swaps, quarantined, hasMetadata } = listing
   const last = segments.at(-1)

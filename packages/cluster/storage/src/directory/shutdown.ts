@@ -8,7 +8,10 @@ import { encodeCleanShutdown } from './checkpoint-text.ts'
 import type { DirectoryCheckpoints } from './checkpoints.ts'
 import type { PartitionDirs } from './partition-dirs.ts'
 
-/** How many writes may fail for lack of a resource before `close` gives up. Startup does not require these files. */
+/**
+ * How many writes may fail from a resource shortage before `close` gives up. That is safe, because startup can do
+ * without the files written at shutdown.
+ */
 export const CLOSE_ATTEMPTS = 4
 /** How often to poll whether the last truncations are on disk. */
 export const TRUNCATION_POLL_US = 10_000
@@ -27,7 +30,7 @@ export interface ShutdownDeps extends LogDeps {
 export function closeCleanly(directory: ShutdownDeps, done: Done<void>): void {
   const { journal } = directory
   const { disk } = directory.world
-  // The reserved space is for files like those that a clean shutdown writes.
+  // On a full disk, free the reserved space so that the shutdown can write its files.
   if (directory.space.full) directory.space.release()
   const steps = [
     (ended: Done<void>) => directory.compactor.end(() => ended(null)),
@@ -44,7 +47,7 @@ export function closeCleanly(directory: ShutdownDeps, done: Done<void>): void {
     )
   let tries = CLOSE_ATTEMPTS
   const shouldRetry = (error: IoError): boolean => isResourceShortage(error) && --tries > 0
-  // After a failure the clean shutdown marker would be wrong.
+  // Skip the remaining steps once the directory has failed, because the clean shutdown marker would be wrong.
   const retried = steps.map((step) =>
     retryWhile<void>(directory.world.timers, shouldRetry, (ended) =>
       directory.failed === null ? step(ended) : ended(directory.failed),
@@ -73,7 +76,7 @@ function drain(directory: ShutdownDeps, done: Done<void>): void {
       const rejection = syncError ?? directory.failed
       if (rejection !== null) done(rejection)
       else if (journal?.idle === false) drain(directory, done)
-      // The files still have the truncated records. The pending retry removes them, or fails the directory.
+      // Wait while the files still hold truncated records. The pending retry will remove them or fail the directory.
       else if (directory.isTruncating) directory.world.timers.after(TRUNCATION_POLL_US, () => drain(directory, done))
       else done(null)
     })

@@ -1,14 +1,17 @@
 import { LIMITS, type Steps, type World } from '@millrace/base'
 
-/** Background work gets this much time for each unit that the rest of the node has taken: a fifth of a busy event loop. */
+/**
+ * The time allowed for background work, relative to the time used by the rest of the node. This gives it a fifth of a
+ * busy event loop.
+ */
 const SHARE = 1 / 4
 const MIN_TURN_US = 2000
 const MAX_TURN_US = 20_000
 
 /**
- * Runs all work of a log directory that grows with its logs, in short turns: compaction, retention, searches, the removal of segments and
- * the opening of logs. The jobs share one turn in each round of the event loop, so their number does not delay clients. The turn grows
- * with the time that others have taken, so clients do not starve the jobs.
+ * Runs a log directory's long jobs in short time slices ("turns"): compaction, retention, searches, segment removal and
+ * opening logs. All jobs share one slice per event loop iteration, so more jobs do not mean more delay for clients. The
+ * slice grows with the time spent on other work, so clients cannot starve the jobs.
  */
 export class BackgroundWork {
   private readonly world: World
@@ -17,7 +20,7 @@ export class BackgroundWork {
   private isBusy = false
   private endUs = 0
   private stepsLeft = 0
-  /** Each job may take one step, even if the turn is used up. */
+  /** Whether the current job has yet to take a step. Every job gets one step, even if the time slice is used up. */
   private isFirstStep = false
 
   constructor(world: World) {

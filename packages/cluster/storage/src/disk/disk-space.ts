@@ -2,16 +2,16 @@ import { IoError, ReservedSpace, type Timer, type World } from '@millrace/base'
 
 const POLL_US = 5_000_000
 const POLL_WHEN_FULL_US = 1_000_000
-/** Appends resume when this multiple of the minimum is free, so that the state does not flap. */
+/** Appends resume when the free space reaches this multiple of the minimum, so that the state does not flap. */
 const HYSTERESIS = 1.25
-/** The part of the minimum that is reserved in a file. */
+/** The fraction of the minimum free space that is held in a reserve file. */
 const RESERVED_SHARE = 1 / 4
 const MIB = 2 ** 20
 
 export interface DiskSpaceOptions {
   readonly world: World
   readonly path: string
-  /** Records are rejected while less than this is free. With 0 only writes that fail are rejected. */
+  /** Appends are rejected while fewer bytes than this are free. With 0, they are rejected only when a write fails. */
   readonly reserveBytes: number
   /** Called in a later turn when `full` has changed. */
   readonly changed: () => void
@@ -32,7 +32,7 @@ export class DiskSpace {
   private timer: Timer | null = null
   private ended = false
   private polling = false
-  /** Space is reserved from the second check on, so that it does not slow down startup. */
+  /** Whether the first check has run. Space is reserved only from the second check on, to keep startup fast. */
   private started = false
 
   constructor(options: DiskSpaceOptions) {
@@ -50,7 +50,7 @@ export class DiskSpace {
     this.timer?.cancel()
   }
 
-  /** Counts an append. Checks the disk at once if the reserve may be reached. */
+  /** Subtracts an append from the free space. Checks the disk at once if that may have fallen to the minimum. */
   wrote(bytes: number): void {
     this.freeBytes -= bytes
     if (!this.full && this.freeBytes < this.options.reserveBytes) this.poll()
@@ -89,7 +89,7 @@ export class DiskSpace {
     return this.freeBytes - bytes >= this.options.reserveBytes / 2
   }
 
-  /** Updates `freeBytes` before the next regular check, which is needed after files were removed. */
+  /** Updates `freeBytes` without waiting for the next regular check. Call it after removing files. */
   refresh(done: () => void): void {
     this.options.world.disk.volume(this.options.path, (error, volume) => {
       if (error === null) this.freeBytes = volume.freeBytes

@@ -5,12 +5,12 @@ import type { IoScheduler } from './io-scheduler.ts'
 import { ScheduledDisk } from './scheduled-disk.ts'
 import type { IoPolicy } from './scheduled-file.ts'
 
-/** The disk of a log directory as each kind of work uses it. */
+/** One view of a log directory's disk for each kind of work, each with its own I/O scheduling policy. */
 export type DiskViews = Readonly<Record<'general' | 'journal' | 'segments' | 'compaction' | 'moves' | 'handover', Disk>>
 
 export interface DiskViewsOptions {
   readonly flushMode: FlushMode
-  /** The writeback of a segment has failed, so that the directory must go offline. */
+  /** Called when the writeback of a segment fails, which must take the directory offline. */
   readonly failed: (error: IoError) => void
 }
 
@@ -19,7 +19,8 @@ export function diskViews(disk: Disk, io: IoScheduler, { flushMode, failed }: Di
     names: 'metadata',
     reads: 'read',
     writes: 'copy',
-    // The creation of a log waits for the sync of its topic ID. Without a journal, clients wait for any sync.
+    // Syncs that clients wait for use the `metadata` class: the sync of a new log's topic ID, and every sync if there
+    // is no journal.
     syncs: (path) => (flushMode === 'pagecache' || path.includes(PARTITION_METADATA) ? 'metadata' : 'checkpoint'),
   }
   const view = (policy: Partial<IoPolicy>): Disk => new ScheduledDisk(disk, io, { ...general, ...policy })
@@ -33,7 +34,8 @@ export function diskViews(disk: Disk, io: IoScheduler, { flushMode, failed }: Di
       writeback: { ioClass: 'compaction', pacesReads: true },
     }),
     moves: view({ reads: 'copy', syncs: () => 'copy' }),
-    // The last pass of a move copies the little that was just written, while the partition accepts no records.
+    // The last pass of a move is not throttled, because it blocks appends and copies only a little, recently written
+    // data.
     handover: view({ reads: 'cached', syncs: () => 'metadata' }),
   }
 }

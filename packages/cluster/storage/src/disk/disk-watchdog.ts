@@ -1,16 +1,16 @@
 import { type Done, IoError, type Timer, type World } from '@millrace/base'
 
 const TICKS_PER_TIMEOUT = 18
-/** Background calls may take this many timeouts while the disk completes other calls. */
+/** The timeout multiplier for background calls, as long as the disk keeps completing other calls. */
 const BACKGROUND_TIMEOUTS = 10
-/** A call may take one more timeout for each this many bytes that it transfers. */
+/** A call gets one extra timeout period per this many bytes transferred. */
 const BYTES_PER_TIMEOUT = 32 * 1024 * 1024
-/** Startup and shutdown abandon a directory that has stalled for one more timeout, and at least for this long. */
+/** Startup and shutdown give up on a stalled directory after one more timeout period, but never sooner than this. */
 const MIN_STALL_TIMEOUT_US = 8_000_000
 
 /**
- * A synchronous call was not made, because it would block the event loop. Like any shortage it has changed nothing,
- * and can be retried.
+ * Thrown instead of making a synchronous call to a stalled disk, which would block the event loop. Nothing has changed,
+ * so the call can be retried.
  */
 export class DiskStalled extends IoError {
   constructor(path: string) {
@@ -18,23 +18,25 @@ export class DiskStalled extends IoError {
   }
 }
 
-/** A call to the disk. */
 export interface DiskCall<T> {
   readonly path: string
-  /** No client waits for it. */
+  /** Whether this is a background call, which no client waits for. */
   readonly isBackground?: boolean
-  /** Returns the bytes that it transfers. */
+  /** Returns the number of bytes that the call transfers. */
   bytes(): number
-  /** A sync may also have to write this much that another process has left in the page cache. */
+  /** Additional bytes that a sync may have to write, because an earlier process left them in the page cache. */
   readonly extraBytes?: number
-  /** A call that consists of many small ones reports each of them with `progressed`, and is overdue only if they stop. */
+  /**
+   * Runs the call. A call made of many small operations reports each through `progressed`, and times out only if
+   * progress stops.
+   */
   run(done: Done<T>, progressed: () => void): void
 }
 
 export interface DiskWatchdogOptions {
   readonly world: World
   readonly path: string
-  /** With Infinity the disk never stalls. */
+  /** How long a call may take before the disk counts as stalled. Infinity disables the check. */
   readonly timeoutMs: number
   /** Called in a later turn when `stalled` has changed. */
   readonly changed: () => void
@@ -50,14 +52,14 @@ interface PendingCall {
 }
 
 /**
- * Notices when the calls to the disk of one directory hang. The disk is stalled while a call is overdue. If only
- * background calls are in flight and none completes, a probe shows whether the disk still responds.
+ * Detects hanging calls to a log directory's disk. The disk counts as stalled while any call is overdue. If only
+ * background calls are in flight and none completes, a probe checks whether the disk still responds.
  *
- * Time is counted in ticks. A late tick, after a process pause, counts once.
+ * Time is measured in timer ticks, so a process pause counts as a single tick.
  */
 export class DiskWatchdog {
   stalled = false
-  /** Why all calls fail; null until `abandon`. */
+  /** The error with which all calls fail after `abandon`, or null before that. */
   private abandoned: IoError | null = null
   private readonly options: DiskWatchdogOptions
   private readonly tickUs: number
@@ -81,8 +83,8 @@ export class DiskWatchdog {
   }
 
   /**
-   * Runs background work at once, unless a call that clients wait for has taken a whole tick: then it runs when the disk responds. A stall may be
-   * beginning, and a synchronous call would block the event loop.
+   * Runs background work now, or defers it until the disk responds if a foreground call has been pending for a whole
+   * tick. That may be the start of a stall, in which a synchronous call would block the event loop.
    */
   whenResponsive(work: () => void): void {
     const isSlow = ({ call, beganTick }: PendingCall): boolean =>
@@ -112,7 +114,7 @@ export class DiskWatchdog {
     this.running.clear()
   }
 
-  /** Stops watching. Calls still run. */
+  /** Stops the watchdog. Disk calls still run, but are no longer timed. */
   end(): void {
     this.ended = true
     this.timer?.cancel()

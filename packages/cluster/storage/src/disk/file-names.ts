@@ -6,9 +6,12 @@ export type SegmentFileKind = 'log' | 'index' | 'timeindex'
 
 export const PARTITION_METADATA = 'partition.metadata'
 export const LEADER_EPOCHS = 'leader-epoch-checkpoint'
-/** In a partition directory: how far tombstones and transaction markers were removed. Kafka has no such file. */
+/**
+ * The per-partition file that records how far tombstones and transaction markers have been purged. Kafka has no such
+ * file.
+ */
 export const PURGE_MARK = 'purge-checkpoint'
-/** In the directory of a tiered partition: the state of producers below the local log start. Kafka has no such file. */
+/** The file in which a tiered partition keeps its producer state below the local log start. Kafka has no such file. */
 export const EARLIER_PRODUCERS = 'earlier-producers'
 export const RECOVERY_POINTS = 'recovery-point-offset-checkpoint'
 export const HIGH_WATERMARKS = 'replication-offset-checkpoint'
@@ -19,12 +22,12 @@ export const LOG_SIZES = 'log-size-checkpoint'
 export const CLEAN_SHUTDOWN = '.kafka_cleanshutdown'
 /** The logs that crash recovery can skip. Kafka has no such file. */
 export const SETTLED_LOGS = 'settled-logs'
-/** In a partition directory: the reason why its log is quarantined. Kafka has no such file. */
+/** The per-partition file that records why the log is quarantined. Kafka has no such file. */
 export const QUARANTINED = 'quarantined'
-/** In the log directory: the id of the valid journal. Kafka has no journal, and ignores these files. */
+/** The file that holds the ID of a log directory's current journal. Kafka has no journal, and ignores these files. */
 export const JOURNAL_ID = 'journal-life'
 const JOURNAL_FILE = /^journal-(0|[1-9]\d{0,8})$/
-/** In a marked directory with a shortened topic name: the full name. Kafka has no such file. */
+/** The file that holds the full topic name if the partition directory's name is shortened. Kafka has no such file. */
 export const TOPIC_NAME = 'topic-name'
 /** Holds the directories of unknown topics and of quarantined or diverged logs. They are never opened. */
 export const STRAY = 'stray'
@@ -51,7 +54,10 @@ const SUFFIX_DIGITS = 16
 const SUFFIXED_TOPIC_LENGTH = 200
 const LOG_FILE =
   /^(\d{20}(\.\d+)?\.(log|index|timeindex|snapshot|swapping|journal)|partition\.metadata|leader-epoch-checkpoint|purge-checkpoint|earlier-producers|quarantined|topic-name)(\.(tmp|new|cleaned|damaged|deleted))*$/
-/** Used only to decide what to log. Nothing is deleted because it is missing here. */
+/**
+ * The entries expected in a log directory. The list only affects log messages: unlisted entries are never deleted
+ * because of it.
+ */
 const KNOWN_ENTRIES: ReadonlySet<string> = new Set([
   RECOVERY_POINTS,
   HIGH_WATERMARKS,
@@ -86,22 +92,23 @@ export function segmentFileName(baseOffset: number, kind: SegmentFileKind): stri
 
 /** The parsed name of a producer snapshot. */
 export interface SnapshotName {
-  /** Where the log ended when it was taken. */
+  /** The log end offset at the time of the snapshot. */
   readonly endOffset: number
   /** For an incremental snapshot: the offset of the snapshot that it builds on. Null for a full snapshot. */
   readonly since: number | null
 }
 
 /**
- * `00000000000000000042.snapshot`, or `00000000000000000042.17.snapshot.new` for an increment. Kafka has no increments. Older releases would not remove
- * them at a truncation, but they remove every file with that suffix at startup.
+ * Returns `00000000000000000042.snapshot`, or `00000000000000000042.17.snapshot.new` for an incremental snapshot, which
+ * Kafka does not have. The `.new` suffix makes older releases delete increments at startup. They would not delete them
+ * on truncation.
  */
 export function snapshotFileName({ endOffset, since }: SnapshotName): string {
   const stem = String(endOffset).padStart(OFFSET_DIGITS, '0')
   return since === null ? `${stem}.snapshot` : `${stem}.${since}.snapshot${PROVISIONAL_SUFFIX}`
 }
 
-/** Null for the name of any other file. */
+/** Parses a snapshot file name. Returns null for any other name. */
 export function parseSnapshotName(name: string): SnapshotName | null {
   const [, end, before] = /^(\d{20})(?:\.snapshot|\.(0|[1-9]\d*)\.snapshot\.new)$/.exec(name) ?? []
   const [endOffset, since] = [parseOffset(end), parseOffset(before)]
@@ -129,7 +136,10 @@ export function parseSwapMarkerName(name: string): number | null {
   return digits === undefined ? null : Number(digits)
 }
 
-/** The batches of a quarantined log that the journal had, from `baseOffset` on. Later batches in the segments are valid from leader epoch `tailEpoch` on. */
+/**
+ * The parsed name of a file of batches rescued from the journal, which start at `baseOffset`. Later batches in the
+ * segments are valid only if their leader epoch is at least `tailEpoch`.
+ */
 export interface RescuedName {
   readonly baseOffset: number
   readonly tailEpoch: number
@@ -147,7 +157,10 @@ export function parseRescuedName(name: string): RescuedName | null {
   return baseOffset === null ? null : { baseOffset, tailEpoch: Number(match?.[2]) }
 }
 
-/** `journal-7`. The numbers have no order; the groups in the files have one. */
+/**
+ * Returns a name such as `journal-7`. File numbers imply no order, which comes only from the group numbers inside the
+ * files.
+ */
 export function journalFileName(slot: number): string {
   return `journal-${slot}`
 }
@@ -163,12 +176,15 @@ export function dirName(topic: string, partition: number): string {
   return `${topic}-${partition}`
 }
 
-/** Whether a new log may use this directory name, even on a case-insensitive file system. No other reserved name ends in a dash and a number. */
+/**
+ * Whether a new log may use this directory name, even on a case-insensitive file system. Of the reserved names, only
+ * journal files can collide with `<topic>-<partition>`.
+ */
 export function isUsableDirName(name: string): boolean {
   return name.length <= MAX_NAME_BYTES && !endsWithDate(name) && parseJournalName(name.toLowerCase()) === null
 }
 
-/** Whether a name ends like `backup-20261226`. No cluster can run a topic with that many partitions. */
+/** Whether a name ends in a date, like `backup-20261226`. The number is too large to be a real partition. */
 export function endsWithDate(name: string): boolean {
   return /-\d{8,}$/.test(name)
 }
@@ -186,12 +202,18 @@ export function parseDirName(name: string): TopicPartition | null {
   return { topic: match[1] as string, partition }
 }
 
-/** `<topic>-<partition>+<id>`, for a log that cannot have its plain name. No topic has a plus in its name. */
+/**
+ * Returns `<topic>-<partition>+<id>`, for a log that cannot use its plain name. Topic names never contain a plus sign,
+ * so this cannot collide.
+ */
 export function suffixedDirName(topic: string, partition: number, id: string): string {
   return `${dirName(topic.slice(0, SUFFIXED_TOPIC_LENGTH), partition)}+${id.slice(0, SUFFIX_DIGITS)}`
 }
 
-/** Parses the name of a marked directory; null for any other name. If the topic may be shortened, the file {@link TOPIC_NAME} has the full name. */
+/**
+ * Parses a suffixed directory name, or returns null for any other name. If the topic may be shortened, the file
+ * {@link TOPIC_NAME} has its full name.
+ */
 export function parseSuffixedDirName(name: string): (TopicPartition & { readonly isShortened: boolean }) | null {
   const named = parseDirName(SUFFIXED_DIR.exec(name)?.[1] ?? '')
   return named === null ? null : { ...named, isShortened: named.topic.length === SUFFIXED_TOPIC_LENGTH }
@@ -208,12 +230,15 @@ export function isDeletedDir(name: string): boolean {
   return stem !== undefined && (parseDirName(stem) !== null || name.length === MAX_NAME_BYTES)
 }
 
-/** Whether a file in a partition directory has a name that a log gives its files, also while they are written or deleted. */
+/** Whether this is the name of one of a log's files, including temporary and deleted files. */
 export function isLogFile(name: string): boolean {
   return LOG_FILE.test(name)
 }
 
-/** Whether a node or a file system keeps an entry with this name in a log directory, other than a partition directory. */
+/**
+ * Whether this entry of a log directory is one that the node or the file system creates, other than a partition
+ * directory.
+ */
 export function isKnownEntry(name: string): boolean {
   return KNOWN_ENTRIES.has(name.replace(/\.tmp$/, '')) || parseJournalName(name) !== null
 }

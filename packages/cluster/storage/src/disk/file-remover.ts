@@ -5,9 +5,9 @@ import { DELETED_SUFFIX, isDeletedDir } from './file-names.ts'
 import { tryIo, eachLimited } from './flow.ts'
 import { reportForeign } from './foreign-files.ts'
 
-/** Syncs need the disk and the thread pool, too, and must not wait behind thousands of removals. */
+/** Removals are limited, so that syncs do not queue behind thousands of them for the disk and the thread pool. */
 const PARALLEL_REMOVALS = 3
-/** The max number of deleted files of one name that may be open at once. */
+/** The maximum number of deleted files with the same original name that can be open at once. */
 const MAX_SUFFIXES = 8
 const RETRY_MS = 1_000
 
@@ -38,7 +38,9 @@ export class FileRemover {
     this.waiting.set(timer, paths)
   }
 
-  /** Removes files whose names may be reused before the removal, so it renames them first if possible. */
+  /**
+   * Removes files in small steps. Each is renamed first if possible, because its name may be reused before the removal.
+   */
   *removeInSteps(paths: Iterable<string>): Steps {
     const renamed: string[] = []
     for (const path of paths) {
@@ -57,13 +59,13 @@ export class FileRemover {
     }
   }
 
-  /** Calls back when the files whose delay has passed are gone. */
+  /** Calls `done` once all files that are due for removal are gone. */
   afterDueRemovals(done: () => void): void {
     if (this.isRemoving) this.waiters.push(done)
     else done()
   }
 
-  /** Stops. The next startup removes what is left. */
+  /** Stops removing files. The next startup removes what is left. */
   end(): void {
     this.ended = true
     for (const timer of this.waiting.keys()) timer.cancel()
@@ -93,7 +95,7 @@ export class FileRemover {
     if (this.ended) return done(null)
     this.world.disk.list(path, (error, entries) => {
       if (error !== null) return this.afterRemove(path, error, done)
-      // Removing a directory starts the removal of all its files at once.
+      // Remove only a small directory in one call, because that call deletes all its files concurrently.
       if (entries.length <= LIMITS.removedDirectoryFiles && entries.every(isOwn)) return this.remove(path, done)
       const foreign: string[] = []
       const one = (entry: DirEntry, ended: Done<void>): void => {
@@ -117,7 +119,8 @@ export class FileRemover {
   private afterRemove(path: string, error: IoError | null, done: Done<void>): void {
     const isRetry = this.retried.delete(path)
     if (error === null || error.code === 'ENOENT') return done(null)
-    // A whole log should not stay after one transient error. Only the name of such a directory is never reused.
+    // Retry once for a deleted log's directory, so that a transient error does not leave a whole log behind. Other
+    // paths are not retried, because their names may be reused.
     if (!isRetry && isDeletedDir(baseName(path))) {
       this.retried.add(path)
       this.removeLater([path], RETRY_MS)
@@ -145,7 +148,8 @@ export class FileRemover {
     } catch (error) {
       if (!(error instanceof IoError)) throw error
       if (error.code === 'ENOENT') return null
-      // An earlier file with this name may still be read, and Windows cannot replace an open file.
+      // Windows cannot replace an open file, and an earlier deleted file with this name may still be open. Try a longer
+      // suffix.
       if (error.code === 'EBUSY' && suffix.length < MAX_SUFFIXES * DELETED_SUFFIX.length)
         return this.renameForDeletion(path, suffix + DELETED_SUFFIX)
       throw error

@@ -4,21 +4,24 @@ import type { IoScheduler, ScheduledCall } from './io-scheduler.ts'
 
 /** Writeback waits this long, because the writer may be about to sync the file itself. */
 const WRITEBACK_DELAY_US = 1000
-/** No client waits for the syncs of these classes. */
+/** The I/O classes whose syncs no client waits for. */
 const BACKGROUND: ReadonlySet<IoClass> = new Set(['checkpoint', 'compaction', 'copy'])
 
-/** How a file is synced early, before its dirty pages are too many for one sync. */
+/** The options for writeback, which syncs a file early so that dirty pages do not pile up for one large sync. */
 export interface Writeback {
   readonly ioClass: IoClass
-  /** Receives the error of such a sync. Later syncs of the file return it in any case. */
+  /**
+   * Called when a writeback sync fails. Later syncs of the file return the same error, with or without this callback.
+   */
   readonly failed?: (error: IoError) => void
 }
 
 /**
- * Owns the dirty bytes of one open file, and syncs them. A sync sends all of them to the disk at once, so writeback
- * and backpressure keep them within the window.
+ * Tracks and syncs the dirty bytes of one open file. A sync sends them all to the disk at once, so writeback and
+ * backpressure keep them within the I/O window.
  *
- * One sync runs at a time, because of two concurrent ones only one may see a write error. The first error is final.
+ * Syncs run one at a time, because a write error may be reported to only one of two concurrent syncs. The first error
+ * is permanent.
  */
 export class FileSyncs {
   readonly #file: File
@@ -26,7 +29,7 @@ export class FileSyncs {
   #writeback: Writeback | undefined
   /** The bytes that were appended since the last sync began. */
   #dirtyBytes = 0
-  /** An earlier process may have left all of the file unsynced, so the first sync may take longer. */
+  /** The bytes that an earlier process may have left unsynced, for which the first sync is allowed extra time. */
   #inheritedBytes: number
   #failure: IoError | null = null
   #timer: Timer | null = null
@@ -54,7 +57,7 @@ export class FileSyncs {
     return this.#call === null && this.#requests.length === 0
   }
 
-  /** Whether the dirty bytes are all that the class may have in flight. Writeback begins at half as many. */
+  /** Whether the dirty bytes have reached the I/O class's in-flight limit. Writeback starts at half that limit. */
   isFull(ioClass: IoClass): boolean {
     return this.#io.shares.fit(ioClass, this.#dirtyBytes + 1) <= this.#dirtyBytes
   }
@@ -109,7 +112,7 @@ export class FileSyncs {
     if (this.#call !== null) return
     const ioClass = this.#requests[0]?.ioClass ?? this.#dueWriteback()
     if (ioClass === undefined) return
-    // The segment of a large append was on disk when it was opened.
+    // A segment that takes large appends was already synced when it was opened, so it inherited no dirty bytes.
     if (ioClass === 'append') this.#inheritedBytes = 0
     let covered = Infinity
     this.#call = {
@@ -135,13 +138,14 @@ export class FileSyncs {
     this.#unblock()
   }
 
-  /** The sync has covered the first `covered` requests, which were made before it began. */
+  /** Completes the first `covered` requests, which are those made before this sync began. */
   #finish(error: IoError | null, covered: number): void {
     this.#call = null
     this.#isRunning = false
     if (error !== null) {
       this.#failure ??= error
-      // An abandoned disk fails a sync without beginning it, and writeback must not repeat that forever.
+      // Clear the dirty bytes, or writeback would retry forever on an abandoned disk, where syncs fail without
+      // starting.
       this.#dirtyBytes = 0
       this.#unblock()
       if (covered === 0) this.#writeback?.failed?.(error)

@@ -2,17 +2,17 @@ import { assert } from '@millrace/base'
 import { IoWindow } from './io-window.ts'
 
 /**
- * The classes of I/O. Those with a weight share the window, and the others transfer next to nothing. `threads` limits
- * the calls in flight, because on a hung disk each of them blocks a thread.
+ * The I/O classes. Classes with a weight share the I/O window, and those with weight 0 transfer almost no data.
+ * `threads` limits a class's concurrent calls, because each call blocks a thread on a hung disk.
  */
 const CLASSES = {
-  /** The journal's writes and the creation of its files. The journal makes one call at a time, so it never waits. */
+  /** Journal writes and journal file creation. The journal makes one call at a time, so its calls never queue. */
   commit: { weight: 4, threads: 1 },
   /** The syncs of large appends. */
   append: { weight: 4, threads: 8 },
-  /** The reads of consumers. */
+  /** Reads for consumers. */
   read: { weight: 4, threads: 6 },
-  /** The early syncs of segments whose records the journal has. */
+  /** Early syncs of segments whose records are already in the journal. */
   writeback: { weight: 4, threads: 4 },
   /** The syncs of checkpoints and of full segments, and the removal of files. */
   checkpoint: { weight: 2, threads: 3 },
@@ -21,21 +21,21 @@ const CLASSES = {
   compaction: { weight: 1, threads: 2 },
   /** Reads that the page cache is expected to serve. */
   cached: { weight: 0, threads: 6 },
-  /** Calls on names and directories, and the small syncs that clients wait for. */
+  /** File name and directory operations, and the small syncs that clients wait for. */
   metadata: { weight: 0, threads: 6 },
-  /** Nobody waits for these calls, so they pile up on a slow disk. */
+  /** File closes. Nothing waits for them, so they can pile up on a slow disk. */
   close: { weight: 0, threads: 6 },
 } as const
 
 export type IoClass = keyof typeof CLASSES
 export const IO_CLASSES = Object.keys(CLASSES) as readonly IoClass[]
-/** Each class owns one of these threads, and the classes share the rest. */
+/** The total number of threads. One is reserved for each I/O class, and the rest are shared. */
 export const MAX_THREADS = 24
 const MAX_DEBT = 7
 
 export interface IoRequest {
   readonly ioClass: IoClass
-  /** Returns the bytes that the call would transfer if it began now. Those of a sync grow while it waits. */
+  /** Returns how many bytes the call would transfer if it started now. For a sync, this grows while it is queued. */
   bytes(): number
 }
 
@@ -67,10 +67,12 @@ export class IoQueues<Request extends IoRequest> {
     calls: 0,
     bytes: 0,
   }))
-  /** The oldest call comes first. */
+  /** The calls in flight, oldest first. */
   readonly #running: RunningCall<Request>[] = []
   #bytes = 0
-  /** The most bytes in flight since the last commit began. A call that begins just after it may still overtake it. */
+  /**
+   * The peak bytes in flight since the last commit began. Later calls count too, because they may overtake the commit.
+   */
   #commitLoadBytes = 0
   #isCommitUrgent = true
   readonly #minShare = this.window.minBytes / 8
@@ -81,17 +83,17 @@ export class IoQueues<Request extends IoRequest> {
     return this.window.isLimiting || this.window.isLoaded(this.#bytes)
   }
 
-  /** A class that is behind gets its weight once more for each unit of debt. */
+  /** Gives a class that has fallen behind a larger share: its weight is multiplied by one plus its debt. */
   setDebt(ioClass: IoClass, debt: number): void {
     this.#queue(ioClass).weight = CLASSES[ioClass].weight * (1 + Math.min(Math.max(debt, 0), MAX_DEBT))
   }
 
-  /** Says whether the window should shrink if the next commit is slow. */
+  /** Sets whether the window should shrink if the next commit is slow. */
   expectCommit(isUrgent: boolean): void {
     this.#isCommitUrgent = isUrgent
   }
 
-  /** Returns how many of these bytes a class may have in flight. The window may grow if that is not all. */
+  /** Caps `bytes` at what the class may have in flight. Hitting the cap signals that the window may need to grow. */
   fit(ioClass: IoClass, bytes: number): number {
     if (bytes < this.#minShare) return bytes
     const share = this.#share(this.#queue(ioClass))
@@ -99,7 +101,10 @@ export class IoQueues<Request extends IoRequest> {
     return Math.min(bytes, share)
   }
 
-  /** Returns how many of these bytes one call should transfer. Two pieces fit, so that the disk need not rest. */
+  /**
+   * Returns how many of these bytes one call should transfer. Two such calls fit into the class's share, which keeps
+   * the disk busy.
+   */
   piece(ioClass: IoClass, bytes: number): number {
     return Math.ceil(this.fit(ioClass, 2 * bytes) / 2)
   }
@@ -121,15 +126,15 @@ export class IoQueues<Request extends IoRequest> {
     if (at >= 0) waiting.splice(at, 1)
   }
 
-  /** Returns a request that begins now, or null if all must wait. */
+  /** Starts and returns the next request that may run, or returns null if all must wait. */
   next(nowUs: number): Request | null {
     for (const queue of this.#list) {
       if (queue.waiting.length === 0) continue
       if (queue.calls > 0 && (queue.calls === queue.threads || this.#sharedThreads === 0)) continue
       const request = queue.waiting[0] as Request
-      // A disk also limits its operations per second, so a small call costs more than its bytes.
+      // Charge small calls a minimum size, because a disk also limits operations per second.
       const bytes = queue.weight === 0 ? 0 : Math.ceil(Math.max(request.bytes(), this.window.minBytes / 16))
-      // Half of the call must fit, because the share may have shrunk since the running ones began.
+      // Require only half of the call to fit, because the class's share may have shrunk since its running calls began.
       if (queue.bytes > 0 && queue.bytes + bytes / 2 > this.#share(queue)) {
         this.window.markLimiting()
         continue
@@ -158,7 +163,7 @@ export class IoQueues<Request extends IoRequest> {
       this.window.onCommit(nowUs - call.beganUs, this.#commitLoadBytes)
   }
 
-  /** Adapts the window to the calls that have not ended by `nowUs`. Returns the time until the next step. */
+  /** Adjusts the window based on the calls still running at `nowUs`. Returns the delay until the next adjustment. */
   adapt(nowUs: number): number {
     const { window } = this
     let commitAgeUs = 0
@@ -169,7 +174,7 @@ export class IoQueues<Request extends IoRequest> {
         commitAgeUs = nowUs - beganUs
     }
     window.adapt(nowUs, { commitAgeUs, callAgeUs })
-    // The steps become rare while the disk hangs.
+    // Adjust less often the longer the disk hangs.
     return Math.ceil(Math.max(window.targetUs / 2, Math.min(callAgeUs / 16, 1_000_000)))
   }
 
@@ -177,7 +182,10 @@ export class IoQueues<Request extends IoRequest> {
     return this.#list[IO_CLASSES.indexOf(ioClass)] as ClassQueue<Request>
   }
 
-  /** A class gets its part of the window by weight, or what the other classes leave if that is more. */
+  /**
+   * Returns a class's share of the window: its weighted part, or whatever the other classes leave unused if that is
+   * more.
+   */
   #share(own: ClassQueue<Request>): number {
     if (own.weight === 0) return Infinity
     let weights = 0

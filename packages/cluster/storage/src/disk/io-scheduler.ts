@@ -15,10 +15,10 @@ export interface ScheduledCall<T> extends IoRequest, DiskCall<T> {
 export class IoScheduler {
   readonly world: Pick<World, 'clock' | 'timers'>
   readonly watchdog: DiskWatchdog
-  /** The durations of the calls that acknowledgments wait for: those of the journal, and the syncs of large appends. */
+  /** The latencies of the calls that acknowledgments wait for: journal calls and syncs of large appends. */
   readonly fsyncs = new Histogram()
   readonly #queues = new IoQueues<ScheduledCall<unknown>>()
-  /** Callers size their calls by the shares of their classes. */
+  /** Exposes each class's share of the I/O window, so that callers can size their calls to fit. */
   readonly shares: Pick<IoQueues<IoRequest>, 'fit' | 'piece' | 'setDebt' | 'expectCommit'> = this.#queues
   #timer: Timer | null = null
   #isCompleting = false
@@ -45,7 +45,7 @@ export class IoScheduler {
     this.#queues.cancel(call as ScheduledCall<unknown>)
   }
 
-  /** Stops adapting and watching. Calls still run. */
+  /** Stops window adaptation and the watchdog. Disk calls still run. */
   end(): void {
     this.#isEnded = true
     this.#timer?.cancel()
@@ -64,7 +64,8 @@ export class IoScheduler {
       const nowUs = this.world.clock.monotonicUs()
       this.#queues.end(call, nowUs)
       if (call.ioClass === 'commit' || call.ioClass === 'append') this.fsyncs.record(nowUs - beganUs)
-      // Calls that the callback makes begin after it, in the order of their classes, so that a commit comes first.
+      // Queue the calls that the callback makes until it returns. They then start in class order, so a commit goes
+      // first.
       this.#isCompleting = true
       try {
         call.done(error, value)
@@ -75,7 +76,10 @@ export class IoScheduler {
     })
   }
 
-  /** Finished calls report before the end of the turn, so that a busy event loop does not look like a slow disk. */
+  /**
+   * Adapts the window at the end of the turn, after finished calls have reported. Otherwise a busy event loop would
+   * look like a slow disk.
+   */
   readonly #adapt = (): void => {
     const nowUs = this.world.clock.monotonicUs()
     this.world.timers.endOfTurn(() => {

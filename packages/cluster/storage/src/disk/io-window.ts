@@ -1,17 +1,20 @@
 import { LIMITS } from '@millrace/base'
 
-/** Other I/O may delay a commit by this much, or by one and a half times the floor if that is more. */
+/** Other I/O may delay a commit by this much, or by 1.5 times the baseline commit latency if that is more. */
 const ALLOWED_DELAY_US = 4000
-/** A sync is several requests in a row, so calls other than commits may take this many times as long. */
+/**
+ * Calls other than commits may take this multiple of the target latency, because a sync is several disk requests in a
+ * row.
+ */
 const SLOW_CALL_FACTOR = 4
-/** After such a slow call the window does not grow for this many times the call's duration. */
+/** After a slow call, the window does not grow for this multiple of the call's duration. */
 const HOLD_FACTOR = 4
 const GROWTH = 1.01
 const SHRINKAGE = 0.75
-/** The floor is a moving average over about this many commits. */
+/** The baseline commit latency (the floor) is a moving average over about this many commits. */
 const FLOOR_SAMPLES = 16
 
-/** What is in flight at one moment. */
+/** A snapshot of the disk calls in flight. */
 export interface IoLoad {
   /** The age of the running commit if the disk is loaded, or 0. */
   readonly commitAgeUs: number
@@ -20,14 +23,14 @@ export interface IoLoad {
 }
 
 /**
- * The bytes that a disk may have in flight. It adapts like a congestion window: it shrinks while a commit is overdue,
- * and grows while it limits some work. It does no I/O and has no clock.
+ * The limit on a disk's bytes in flight. Like a congestion window, it shrinks while a commit is overdue, and grows
+ * while it holds work back. It does no I/O and has no clock.
  */
 export class IoWindow {
   readonly minBytes = LIMITS.ioWindowBytes
   readonly maxBytes = LIMITS.ioWindowBytes * 64
   #bytes = LIMITS.ioWindowBytes
-  /** The usual latency of a commit that a smaller window would not make faster. */
+  /** The baseline commit latency, which a smaller window would not reduce. */
   #floorUs = 0
   #floorSamples = 0
   #isLimiting = false
@@ -57,22 +60,30 @@ export class IoWindow {
     return bytes >= this.minBytes / 4
   }
 
-  /** Learns the floor from a commit that ran with `loadBytes` in flight. A single outlier raises it only a little. */
+  /**
+   * Updates the baseline latency from a commit that ran with `loadBytes` in flight. A single outlier raises it only a
+   * little.
+   */
   onCommit(tookUs: number, loadBytes: number): void {
-    // Pieces that were cut for a larger window may still be in flight, and their delay is not part of the floor.
+    // Check the load too: calls sized for a larger window may still be in flight, and their delay must not count toward
+    // the baseline.
     const isMinimal = this.#bytes === this.minBytes && loadBytes <= 1.5 * this.minBytes
     const isDisturbed = tookUs >= this.#floorUs && this.isLoaded(loadBytes)
     if (isDisturbed && !isMinimal) return
-    // Half of a latency that the smallest window cannot prevent is enough to raise the target above it.
+    // If commits are slow even at the smallest window, sample half their latency. That is enough to lift the target
+    // above it.
     const sampleUs = isDisturbed ? Math.max(this.#floorUs, tookUs / 2) : tookUs
     const samples = Math.min(++this.#floorSamples, FLOOR_SAMPLES)
     this.#floorUs += (Math.min(sampleUs, this.targetUs) - this.#floorUs) / samples
   }
 
-  /** Makes one step. Call it about twice per `targetUs` while the disk is loaded or the window is limiting. */
+  /**
+   * Adjusts the window by one step. Call it about twice per `targetUs` while the disk is loaded or the window holds
+   * work back.
+   */
   adapt(nowUs: number, { commitAgeUs, callAgeUs }: IoLoad): void {
     const { targetUs } = this
-    // Without this, the window would grow without bounds between two rare commits.
+    // Pause growth after a slow call. Otherwise the window would grow without bound when commits are rare.
     if (callAgeUs > SLOW_CALL_FACTOR * targetUs)
       this.#nextGrowthUs = nowUs + HOLD_FACTOR * Math.min(callAgeUs, 2 * SLOW_CALL_FACTOR * targetUs)
     if (nowUs >= this.#nextShrinkUs) {

@@ -5,19 +5,25 @@ export interface FileOwner {
   readonly logPath: string
   /** Whether the file gets appends, and must be opened for writing. */
   readonly writable: boolean
-  /** Written but not synced. The handle must stay open, because a sync with another handle may not report a write error. */
+  /**
+   * Whether the file has unsynced writes. If so, its handle must stay open, because a sync through another handle may
+   * miss a write error.
+   */
   readonly unsynced: boolean
-  /** The file was removed. It is opened only for the reads in progress. */
+  /** Whether the file was removed. If so, it is opened only to finish reads in progress. */
   readonly removed?: boolean
 }
 
 interface Handle {
   readonly file: File
-  /** Whether it is open for writing. The first append opens the file again if it is not. */
+  /** Whether the handle is open for writing. If not, the first append reopens the file. */
   readonly writable: boolean
 }
 
-/** A search for a file to close passes this many unsynced ones again and again. It sets further ones aside. */
+/**
+ * How many unsynced files an eviction scan may skip and leave in the LRU list. Any others are taken off the list, so
+ * that later scans stay short.
+ */
 const MAX_REVISITED = 64
 
 /** Limits the number of open log files, and closes the least recently used ones. */
@@ -26,7 +32,10 @@ export class OpenFiles {
   private readonly limit: number
   private readonly overLimit: () => void
   private readonly handles = new Map<FileOwner, Handle>()
-  /** In LRU order. A file that was set aside returns when it is used or synced. */
+  /**
+   * The files that may be closed, in LRU order. An unsynced file that was taken off this list returns when it is used
+   * or synced.
+   */
   private readonly candidates = new Set<FileOwner>()
   private readonly opening = new Map<FileOwner, Done<File>[]>()
 
@@ -76,7 +85,8 @@ export class OpenFiles {
   }
 
   private onOpened(owner: FileOwner, waiters: readonly Done<File>[], error: IoError | null, file: File): void {
-    // If the owner was closed, removed or opened synchronously meanwhile, use this handle only for the reads that wait.
+    // Do not cache the handle if the file was closed, removed or opened synchronously meanwhile. It then serves only
+    // the waiting reads.
     const awaited = this.opening.get(owner) === waiters
     if (awaited) this.opening.delete(owner)
     if (error === null && awaited && !this.handles.has(owner) && owner.removed !== true)
@@ -109,13 +119,13 @@ export class OpenFiles {
     handle.file.close(() => undefined)
   }
 
-  /** Call this after a sync of these files: they can be closed. */
+  /** Makes these files eligible for closing again after a sync. */
   synced(owners: readonly FileOwner[]): void {
     for (const owner of owners) if (this.handles.has(owner)) this.candidates.add(owner)
     this.evict(null)
   }
 
-  /** Closes files above the limit, but not `needed` and not unsynced ones. */
+  /** Closes files until the limit is met, sparing `needed` and all unsynced files. */
   private evict(needed: FileOwner | null): void {
     if (this.handles.size <= this.limit) return
     let unsynced = 0

@@ -4,8 +4,8 @@ import type { IoScheduler } from './io-scheduler.ts'
 import { type IoPolicy, NO_BYTES, ScheduledFile, type ViewState } from './scheduled-file.ts'
 
 /**
- * A view of a disk whose calls go through an {@link IoScheduler}, in the classes that its policy names. While the disk
- * is stalled, synchronous calls throw `DiskStalled`.
+ * A view of a disk that routes calls through an {@link IoScheduler}, using the I/O classes of its policy. While the
+ * disk is stalled, synchronous calls throw `DiskStalled`.
  */
 export class ScheduledDisk implements Disk {
   readonly #disk: Disk

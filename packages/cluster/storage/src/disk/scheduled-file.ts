@@ -5,24 +5,27 @@ import type { IoScheduler } from './io-scheduler.ts'
 
 /** A read that returns within this time came from the page cache, or from a disk that is as fast. */
 const CACHED_READ_US = 1000
-/** The number of sequential readers of a file whose last reads are remembered. */
+/** How many recently read ranges are remembered per file, one for each sequential reader. */
 const CACHED_RANGES = 8
 
 export const NO_BYTES = (): number => 0
 
-/** The classes in which the calls of one kind of work run. */
+/** Assigns an I/O class to each type of disk call, for one kind of work. */
 export interface IoPolicy {
-  /** The class of calls on names and directories. */
+  /** The I/O class of file name and directory operations. */
   readonly names: IoClass
   readonly reads: IoClass
   /** The class of synchronous writes. */
   readonly writes: IoClass
   readonly syncs: (path: string) => IoClass
-  /** With `pacesReads` a job that writes what it reads gets backpressure: its reads wait for the writeback. */
+  /**
+   * The writeback options. With `pacesReads`, reads wait for writeback, which applies backpressure to a job that writes
+   * what it reads.
+   */
   readonly writeback?: Writeback & { readonly pacesReads?: boolean }
 }
 
-/** What the files of one view share. */
+/** The state shared by all files of one disk view. */
 export interface ViewState {
   readonly io: IoScheduler
   readonly policy: IoPolicy
@@ -30,15 +33,20 @@ export interface ViewState {
   readonly outputs: Set<FileSyncs>
 }
 
-/** A file of a `ScheduledDisk`. Its reads are cut into pieces that fit the window, and its dirty bytes are counted. */
+/** A file of a `ScheduledDisk`. It splits reads into pieces that fit the I/O window, and counts its dirty bytes. */
 export class ScheduledFile implements File {
   readonly path: string
   readonly syncs: FileSyncs
   readonly #file: File
   readonly #view: ViewState
-  /** The ranges of recent reads from the page cache. A similar read that continues one is probably cached, too. */
+  /**
+   * The ranges of recent reads that hit the page cache. A similar read that continues such a range will probably hit it
+   * too.
+   */
   readonly #cached: { readonly from: number; readonly to: number }[] = []
-  /** The reads and writes that are queued or in flight. The file is closed after them, and after its syncs. */
+  /**
+   * The number of reads and writes that are queued or in flight. Closing the file waits for them, and for its syncs.
+   */
   #calls = 0
   readonly #closing: Done<void>[] = []
 
@@ -122,13 +130,16 @@ export class ScheduledFile implements File {
     this.#readPieces(continued >= 0 ? 'cached' : ioClass, at, into, done)
   }
 
-  /** Each piece goes to the end of the queue, so that readers take turns. It is cut when it begins. */
+  /**
+   * Reads in pieces. Each piece goes to the back of the queue, so that readers take turns, and is sized only when it
+   * starts.
+   */
   #readPieces(ioClass: IoClass, at: number, into: Uint8Array, done: Done<number>): void {
     const { io } = this.#view
     const { clock } = io.world
     let filled = 0
     let tookUs = 0
-    // Compaction has a single reader, which would get only half of its share with the usual pieces.
+    // A piece is normally half of the class's share. Compaction has only one reader, so it uses the whole share.
     const bytes = (): number => io.shares[ioClass === 'compaction' ? 'fit' : 'piece'](ioClass, into.length - filled)
     const readPiece = (): void => {
       let piece = into

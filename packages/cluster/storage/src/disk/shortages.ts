@@ -11,8 +11,8 @@ const REASONS: Readonly<Partial<Record<IoError['code'], string>>> = {
 const MEMORY = 'the system is out of memory: free memory, or give the node more'
 
 /**
- * Logs when a directory's files cannot be opened or written for lack of file descriptors or memory, or because they are in use, and when that is over. The
- * work waits meanwhile. `DiskSpace` does the same for disk space.
+ * Logs the start and end of a period in which work is blocked by a lack of file descriptors or memory, or by busy
+ * files. `DiskSpace` does the same for a full disk.
  */
 export class ShortageReporter {
   private readonly world: World
@@ -35,7 +35,8 @@ export class ShortageReporter {
   record(error: IoError): void {
     const { world, path } = this
     if (this.timer === null) this.startedUs = world.clock.monotonicUs()
-    // On Windows the directory of every deleted log is busy for a moment, until its files are closed.
+    // Report EBUSY only if it persists. On Windows, every deleted log's directory is briefly busy until its files are
+    // closed.
     if (!this.isReported && (error.code !== 'EBUSY' || this.durationUs > 2 * QUIET_US)) {
       this.isReported = true
       const event = `writes to ${path} are blocked and retried every second, because ${REASONS[error.code] ?? MEMORY}`

@@ -1,7 +1,7 @@
 import { type Done, type IoError, LIMITS, type Timer, type Timers } from '@millrace/base'
 import { eachLimited } from './flow.ts'
 
-/** A round that is ahead of its schedule checks it at this interval. */
+/** How long a sync round pauses when it is ahead of its schedule. */
 const PAUSE_US = 5000
 
 /** Something that is synced in rounds. */
@@ -19,9 +19,9 @@ export interface SyncWork {
 
 export interface SyncSchedulerOptions {
   readonly timers: Timers
-  /** A sync failed, so that the directory must go offline. Called once. */
+  /** Called once when a sync fails, which must take the directory offline. */
   readonly failed: (error: IoError) => void
-  /** Called after the reports of a round, in the same turn. */
+  /** Called after all targets of a round have reported what is durable, in the same turn. */
   readonly roundEnded: () => void
   /** The max time before written data is synced; null for no limit. */
   readonly intervalUs: number | null
@@ -30,9 +30,9 @@ export interface SyncSchedulerOptions {
 /** Syncs the logs of a directory in the background, one round after another. */
 export class SyncScheduler {
   private readonly options: SyncSchedulerOptions
-  /** In the order in which they became dirty. */
+  /** The targets with unsynced writes, in the order in which they became dirty. */
   private readonly dirty = new Set<SyncTarget>()
-  /** Targets for the next round, even if it is not a round over everything. */
+  /** The targets that the next round must sync, even if it skips other dirty targets. */
   private readonly urgent = new Set<SyncTarget>()
   private timer: Timer | null = null
   private scheduled = false
@@ -54,7 +54,7 @@ export class SyncScheduler {
     if (intervalUs !== null) this.timer ??= timers.after(intervalUs, () => this.sync(() => undefined))
   }
 
-  /** Syncs the target in the background, from the end of this turn on. Null means everything that is dirty. */
+  /** Starts a background sync of the target at the end of this turn. Pass null to sync all dirty targets. */
   syncSoon(target: SyncTarget | null): void {
     if (this.ended) return
     if (target === null) this.syncAll = true
@@ -73,8 +73,10 @@ export class SyncScheduler {
   }
 
   /**
-   * Syncs everything that was written before this call. `done` gets an error if a sync failed. `schedule` returns the
-   * part of the targets that should be synced by now, from 0 to 1. The round keeps to it while no other sync waits.
+   * Syncs everything written before this call. `done` receives an error if a sync fails.
+   *
+   * `schedule` paces the round by returning the fraction of targets (0 to 1) that should be synced by now. Pacing stops
+   * when another sync is waiting.
    */
   sync(done: Done<void>, schedule?: () => number): void {
     if (this.ended) return done(this.failure)
@@ -89,7 +91,7 @@ export class SyncScheduler {
     this.sync((error) => (error === null ? this.drain(done) : done(error)))
   }
 
-  /** Stops. No further round begins, and all waiters get the error, in a later turn. */
+  /** Stops the scheduler. No more rounds start, and all waiters receive the error in a later turn. */
   end(why: IoError): void {
     this.ended = true
     this.failure ??= why

@@ -1,12 +1,12 @@
 import type { Timer, World } from '@millrace/base'
 import type { BackgroundWork } from './background-work.ts'
 
-/** The turns of one background job, throttled by the bytes that it reads and writes per second. */
+/** Limits the bytes per second that one background job reads and writes. */
 export class Throttler {
   bytesPerSecond: number
   private readonly world: World
   private readonly background: BackgroundWork
-  /** The time at which the bytes so far are within the rate. */
+  /** The earliest time at which the job may continue without exceeding its rate. */
   private freeUs = 0
   private waiting: { readonly timer: Timer; readonly resume: () => void } | null = null
   private isEnded = false
@@ -38,7 +38,7 @@ export class Throttler {
     else this.waiting = { timer: this.world.timers.after(Math.ceil(wait), () => this.wake()), resume }
   }
 
-  /** Applies at once: bytes that were spent at the earlier rate are ignored. */
+  /** Changes the rate immediately, forgetting the bytes that were counted at the old rate. */
   setRate(bytesPerSecond: number): void {
     if (bytesPerSecond === this.bytesPerSecond) return
     this.bytesPerSecond = bytesPerSecond

@@ -1,7 +1,7 @@
 import { LIMITS, type Retained, type Timer, type World } from '@millrace/base'
 import type { PendingEntry } from './group.ts'
 
-/** An entry without its batches. */
+/** The bytes counted for each entry in addition to its batches. */
 const ENTRY_BYTES = 256
 /** A backlog that lasts this long is logged, because the disk may hang. */
 const LOGGED_AFTER_US = 5_000_000
@@ -34,8 +34,8 @@ export class JournalBacklog {
   }
 
   /**
-   * The bytes that a log may add if it has `queuedBytes` waiting. While the backlog is too large, the logs that have
-   * not caused that share a reserve.
+   * Returns how many more bytes a log with `queuedBytes` waiting may add. While the backlog is too large, the logs that
+   * did not cause it share a reserve.
    */
   room(queuedBytes: number, partitionCount: number): number {
     if (!this.isTooLarge) return Infinity
@@ -44,7 +44,7 @@ export class JournalBacklog {
     return Math.min(share - queuedBytes, LIMITS.journalBacklogBytes + reserve - this.bytes)
   }
 
-  /** These bytes of an entry are synced in their segment, and the journal will not write them. */
+  /** Removes bytes from the backlog that were synced in their segment, so the journal will not write them. */
   skipped(bytes: number): void {
     this.bytes -= bytes
   }
@@ -73,8 +73,9 @@ export class JournalBacklog {
 }
 
 /**
- * The memory of queued entries. Only producers get backpressure: each leader may fill its window, and the first slabs are shared with the
- * tail cache. The spare buffers are for requests admitted before the backlog was too large, and for coordinators.
+ * Reports the memory that queued entries retain, and its expected limit. The limit exceeds the backlog limit for two
+ * reasons: only producers get backpressure, so each leader may still fill its replication window, and the first slabs
+ * are shared with the tail cache. The spare buffers cover coordinators and requests that were already admitted.
  */
 export function retainedBy(pending: readonly PendingEntry[]): Retained {
   const views = pending.flatMap(({ slab, batches }) => (slab === null ? batches : [slab.bytes]))

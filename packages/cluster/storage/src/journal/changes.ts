@@ -11,31 +11,42 @@ export interface JournalExtent {
 }
 
 /**
- * All entries of one log in the journal, combined into one change since the last checkpoint: the log is restarted or truncated, and then
- * the pieces are appended. A truncation removes earlier pieces, so that a replay does not append records only to remove them.
+ * The net effect of a log's journal entries since the last checkpoint: a restart or truncation, followed by appended
+ * extents. A truncation removes earlier extents, so that a replay does not append records only to remove them.
  */
 export class LogChanges {
-  /** The log was created or restarted at this offset, and the checkpoints may describe the log before; else null. */
+  /**
+   * The offset at which the log was created or restarted, or null if neither happened. If set, the checkpoints may
+   * describe the previous log.
+   */
   initialOffset: number | null = null
   /** The log was restarted, and its old files are obsolete. */
   restarted = false
   /** Records that were in the log at the checkpoint, or at its last large append, are valid only below this offset. */
   validEnd = Number.POSITIVE_INFINITY
-  /** The lowest truncation below the high watermark. The high watermark in the checkpoint may be too large. */
+  /**
+   * The lowest offset of any truncation below the high watermark. It caps the checkpointed high watermark, which may be
+   * stale.
+   */
   highWatermarkLimit = Number.POSITIVE_INFINITY
-  /** The log start, as far as the journal has it. */
+  /** The log start offset according to the journal. */
   start = 0
   /** The lowest offset of all truncations. */
   minTruncation = Number.POSITIVE_INFINITY
-  /** The log was truncated. Its files may still have the removed records after the end that the journal has. */
+  /**
+   * Whether the log was truncated. If so, its files may still hold the removed records beyond the journal's end offset.
+   */
   truncated = false
-  /** The last leader epoch that the truncations and the restart removed. Only what was appended since then has later ones. */
+  /**
+   * The highest leader epoch removed by a truncation or restart. Records with a later epoch must have been appended
+   * afterwards.
+   */
   removedEpoch = -1
-  /** The segments had the log on disk up to here, and the journal has no records below. */
+  /** The offset up to which the segments are synced. The journal has no records below it. */
   syncedEnd = 0
-  /** Each begins where the previous one ends. */
+  /** The appended batches, as contiguous extents in offset order. */
   readonly extents: JournalExtent[] = []
-  /** The contradiction, if the entries contradict each other; else null. */
+  /** Describes how the entries contradict each other, or is null if they are consistent. */
   problem: string | null = null
 
   /** The log's end; null if the journal does not have it. */
@@ -73,7 +84,7 @@ export class LogChanges {
     if (known !== null && from !== known)
       this.problem ??= `the journal has an append at offset ${from} for a log that ends at offset ${known}`
     if (bytes > 0) return void this.extents.push({ from, end, path, at, bytes })
-    // A large append. Its sync covered all earlier records, as a checkpoint does.
+    // This is a large append. Its segment sync covered all earlier records, so they need no replay.
     this.extents.length = 0
     this.syncedEnd = end
     this.validEnd = end

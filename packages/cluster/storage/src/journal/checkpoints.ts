@@ -8,7 +8,10 @@ const MAX_SPREAD_US = 2_000_000
 export interface JournalCheckpointsOptions {
   readonly world: Pick<World, 'clock' | 'timers'>
   readonly fileBytes: number
-  /** Receives the first group that the checkpoint does not cover, and its schedule for `SyncScheduler.sync`. */
+  /**
+   * Runs a checkpoint. `covered` is the first journal group that it does not cover, and `schedule` paces
+   * `SyncScheduler.sync`.
+   */
   readonly run: (done: Done<void>, covered: number, schedule: () => number) => void
   /** Returns the first group that is not on disk. */
   readonly firstPending: () => number
@@ -16,12 +19,12 @@ export interface JournalCheckpointsOptions {
 
 /** Runs the checkpoints that free the journal's groups, one at a time. */
 export class JournalCheckpoints {
-  /** Groups with smaller numbers are not needed, once a group with this value is on disk. */
+  /** The first group that a replay needs. It takes effect once a group header with this value is on disk. */
   firstNeeded = 1
   private readonly timers: Timers
   private readonly clock: World['clock']
   private readonly fileBytes: number
-  /** The bytes of groups since the last checkpoint began. */
+  /** The bytes written to the journal since the last checkpoint began. */
   private writtenBytes = 0
   private readonly run: JournalCheckpointsOptions['run']
   private readonly firstPending: () => number
@@ -30,7 +33,7 @@ export class JournalCheckpoints {
   private hasFailed = false
   private requested = false
   private dirty = false
-  /** Something changed since the timer was set. */
+  /** Whether anything changed since the timer was set. */
   private busy = false
   private waitedUs = 0
   /** The bytes of large appends since the last checkpoint began. */
@@ -54,7 +57,10 @@ export class JournalCheckpoints {
     if (this.timer === null && !this.running) this.waitForIdle()
   }
 
-  /** Call this for appends that are not written to the journal. They fill none of its files, which would cause a checkpoint. */
+  /**
+   * Counts appends that bypass the journal. They fill no journal file, so they would otherwise not trigger a
+   * checkpoint.
+   */
   skipped(bytes: number): void {
     this.skippedBytes += bytes
     if (this.skippedBytes >= LIMITS.largeAppendCheckpointBytes) this.due()
@@ -64,7 +70,7 @@ export class JournalCheckpoints {
     this.writtenBytes += bytes
   }
 
-  /** Begins a checkpoint that should end when the next file is half full, so that its syncs are no burst. */
+  /** Starts a checkpoint that is paced to finish when the next file is half full, to avoid a burst of syncs. */
   fileFilled(): void {
     if (this.running) return this.due()
     const beganUs = this.clock.monotonicUs()
@@ -93,7 +99,7 @@ export class JournalCheckpoints {
     this.due()
   }
 
-  /** Stops. All waiters get the error. */
+  /** Stops checkpointing, and fails all waiters with this error. */
   end(why: IoError): void {
     this.ended = why
     this.timer?.cancel()

@@ -23,9 +23,9 @@ interface JournalFile {
   readonly file: File
   /** Where the next group goes. */
   position: number
-  /** The number of its last group. */
+  /** The number of the last group in the file. */
   last: number
-  /** It gets no more groups, and is removed instead of reused. */
+  /** Set if the file takes no more groups, and will be removed instead of reused. */
   isRetired?: true
 }
 
@@ -48,13 +48,13 @@ export interface JournalFilesOptions {
  * it. Free files are overwritten in place, which saves the file system from allocating blocks.
  */
 export class JournalFiles {
-  /** Some files may have records of an earlier process. */
+  /** Whether any file may still hold records from an earlier process. */
   hasInherited = false
   private readonly options: JournalFilesOptions
   private active: JournalFile | null = null
   private full: JournalFile[] = []
   private free: JournalFile[] = []
-  /** The bytes of the groups since the last large one. */
+  /** The bytes written in small groups since the last large group. */
   private smallBytes = Infinity
   private nextSlot = 0
   private taken: ReadonlySet<number> = new Set()
@@ -94,7 +94,8 @@ export class JournalFiles {
     if (active.position > 0 && active.position + bytes > this.options.fileBytes) return null
     const { position, file } = active
     const end = position + bytes
-    // Among large groups, zeros would save few extensions and double the bytes that are written.
+    // Do not preallocate while groups are large. Writing zeros would double the bytes written and save few file
+    // extensions.
     if (end <= file.size || isLarge(bytes)) return { file, at: position, growth: 0 }
     const grown = Math.min(
       Math.ceil(end / LIMITS.journalGrowthBytes) * LIMITS.journalGrowthBytes,
@@ -123,7 +124,7 @@ export class JournalFiles {
     this.create(done)
   }
 
-  /** Skips the names that something else has taken, also since startup. */
+  /** Creates a journal file. Skips names that are already taken, even if they were taken after startup. */
   private create(done: Done<void>): void {
     const { disk, path } = this.options
     while (this.taken.has(this.nextSlot)) this.nextSlot++
@@ -149,7 +150,7 @@ export class JournalFiles {
     })
   }
 
-  /** Frees the files that have only groups with smaller numbers. */
+  /** Frees the files whose groups are all below `firstNeeded`. */
   release(firstNeeded: number): void {
     while ((this.full[0]?.last ?? firstNeeded) < firstNeeded) {
       const freed = this.full.shift() as JournalFile
@@ -191,7 +192,7 @@ export function replaceJournalId(disk: Disk, path: string, journalId: Uint8Array
   return replaceSmallFile(disk, path, JOURNAL_ID, new TextEncoder().encode(journalIdText(journalId)))
 }
 
-/** Returns null for invalid bytes. */
+/** Parses the journal ID file. Returns null if it is invalid. */
 export function parseJournalId(bytes: Uint8Array): Uint8Array | null {
   const text = new TextDecoder().decode(bytes)
   const digits = /^0\n([0-9a-f]{32})\n/.exec(text)?.[1]
@@ -202,7 +203,10 @@ export function parseJournalId(bytes: Uint8Array): Uint8Array | null {
   return text === journalIdText(journalId) ? journalId : null
 }
 
-/** Includes a CRC, because with a damaged id all groups of the journal would silently be ignored. */
+/**
+ * Formats the journal ID with a CRC. An undetected error in the ID would make startup silently ignore the whole
+ * journal.
+ */
 function journalIdText(journalId: Uint8Array): string {
   return `0\n${hex(journalId)}\n${crc32c(journalId).toString(16).padStart(8, '0')}\n`
 }

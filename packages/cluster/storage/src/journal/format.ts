@@ -28,14 +28,19 @@ const ENTRY_BYTES = 44
 const CRC_FROM = 8
 /** The part of a batch header that the batch's CRC does not cover, and the CRC itself. */
 const BATCH_PREFIX_BYTES = 21
-/** Room for the prefixes of a usual group, so that its digest allocates nothing. */
+/** A scratch buffer for the batch prefixes of a typical group, so that computing its digest allocates nothing. */
 const PREFIXES = new Uint8Array(1024 * BATCH_PREFIX_BYTES)
 const MAX_HEADER_BYTES = 1024 * 1024
 
 /**
- * The kinds of entries. `append`: batches follow, or none if the segments have the log on disk up to the entry's end. `truncate`: the log was truncated. `lower`: the same, below its high watermark.
- * `restart`: the log was emptied and begins at another offset. `trim`: the log start was raised. `make`: a new log is created, and earlier
- * entries belong to another.
+ * The kinds of journal entries:
+ *
+ * - `append`: batches follow, or none if the segments are synced up to the entry's end.
+ * - `truncate`: the log was truncated.
+ * - `lower`: the log was truncated below its high watermark.
+ * - `restart`: the log was emptied and starts at a new offset.
+ * - `trim`: the log start was raised.
+ * - `make`: a new log was created, so earlier entries belong to its predecessor.
  */
 export type JournalOp = 'append' | 'truncate' | 'lower' | 'restart' | 'trim' | 'make'
 
@@ -54,7 +59,10 @@ export function journalKey(topicId: Uuid, partition: number): Uint8Array {
 /** How many bytes of a file {@link hasJournalPrefix} needs. */
 export const JOURNAL_PREFIX_BYTES = HEADER_BYTES
 
-/** Whether a file begins with a group, or with zeros: its first write may not have completed. */
+/**
+ * Whether a file looks like a journal file. It must start with a group, or with zeros if its first write did not
+ * complete.
+ */
 export function hasJournalPrefix(bytes: Uint8Array): boolean {
   return readUint32(bytes, 0) === MAGIC || bytes.every((byte) => byte === 0)
 }
@@ -67,15 +75,15 @@ export interface JournalEntry {
   readonly from: number
   /** The log's end after the change. */
   readonly end: number
-  /** The last leader epoch of the log before a change that removed records at its end. */
+  /** For a truncation or restart, the log's last leader epoch before the change. */
   readonly removedEpoch?: number | undefined
   /** Bytes of batches in the payload. */
   readonly bytes: number
 }
 
 /**
- * The end after a truncation or restart is `from`. So the field for the end has the removed epoch there, as a negative number. Older releases
- * write the end in these entries too, but do not read it.
+ * Returns the value of an entry's `end` field. A truncation or restart always ends at `from`, so the field holds the
+ * removed epoch instead, as a negative number. Older releases write the end there, but never read it.
  */
 function encodedEnd({ end, removedEpoch }: JournalEntry): number {
   return removedEpoch === undefined ? end : -2 - removedEpoch
@@ -145,7 +153,10 @@ function payloadDigest(payload: readonly Uint8Array[]): number {
   return crc32c(prefixes, 0, bytes)
 }
 
-/** Always moves forward, so that invalid bytes cannot cause an endless loop; they give a digest that does not match. */
+/**
+ * Returns the end of the batch at `at`. It always advances, so invalid bytes cause a digest mismatch instead of an
+ * endless loop.
+ */
 function batchEnd(bytes: Uint8Array, at: number): number {
   return at + Math.max(batchBytes(bytes, at), BATCH_PREFIX_BYTES)
 }
@@ -167,7 +178,7 @@ export interface DecodedEntry {
 export interface DecodedGroup {
   readonly number: number
   readonly firstNeeded: number
-  /** With the padding. */
+  /** The size of the group, including padding. */
   readonly bytes: number
   readonly entries: readonly DecodedEntry[]
 }

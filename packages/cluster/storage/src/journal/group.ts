@@ -17,22 +17,24 @@ export interface JournaledLog {
   readonly endOffset: number
   readonly generation: Generation
   readonly closed: boolean
-  /** Tries to sync its appends in their segment; see `AppendSync`. */
+  /** Tries to sync the log's appends directly in their segment. See `AppendSync`. */
   readonly sync: { readonly appends: { run(bytes: number, done: (isSynced: boolean) => void): boolean } }
-  /** Everything below `end` is on disk. */
+  /** Reports that all records below `end` are on disk. */
   markDurable(end: number): void
 }
 
-/** A queued entry. */
 export interface PendingEntry extends JournalEntry {
   readonly log: JournaledLog | null
   readonly generation: Generation
-  /** Its batches: `bytes` bytes of a pinned slab from `at` on, or the buffers of the append. */
+  /** The pinned slab that holds the entry's batches (`bytes` bytes from `at`), or null if they are in `batches`. */
   readonly slab: Slab | null
   readonly at: number
   readonly batches: readonly Uint8Array[]
   readonly done: Done<void> | null
-  /** It leaves the end of the log below its start, until the next entries add the batch that contains the start. */
+  /**
+   * Whether this entry leaves the log end below the log start, until later entries add the batch that contains the
+   * start.
+   */
   readonly isIncomplete?: boolean
 }
 
@@ -49,11 +51,14 @@ export interface Group {
   readonly parts: readonly Uint8Array[]
 }
 
-/** A full group takes up to this many more entries to complete a change: the log start and the append that follow a restart. */
+/**
+ * How many extra entries a full group may take, to keep a restart together with the new log start and the append that
+ * follow it.
+ */
 export const COMPLETING_ENTRIES = 2
 
 /**
- * The number of the first entries that fit into these limits, but at least one. The last of them is not incomplete,
+ * Counts the leading entries that fit into these limits, but at least one. A group never ends with an incomplete entry,
  * because a crash would then lower the log start.
  */
 export function groupCount(
@@ -81,7 +86,7 @@ export type LogChange =
       readonly removedEpoch: number
     }
 
-/** The producers of such appends need a low latency, and those of large ones need bandwidth. */
+/** Whether an entry is a small append. Small appends need low latency, while large ones need bandwidth. */
 export function isSmallAppend({ bytes }: PendingEntry): boolean {
   return bytes > 0 && bytes < LIMITS.largeAppendBytes
 }

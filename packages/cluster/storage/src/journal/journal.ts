@@ -41,9 +41,9 @@ export interface JournalOptions {
   readonly space: DiskSpace
   /** Whether an error is a shortage, so that the call may succeed later; see `LogDeps`. */
   readonly isResourceExhausted: (error: IoError) => boolean
-  /** A write failed, so that the whole directory must go offline. */
+  /** Called when a write fails, which must take the whole directory offline. */
   readonly failed: (error: IoError) => void
-  /** Called after the durable reports of a group, in the same turn. */
+  /** Called after a group's appends have been reported as durable, in the same turn. */
   readonly groupEnded: () => void
   /** Called when the backlog is no longer too large. */
   readonly caughtUp: () => void
@@ -51,21 +51,27 @@ export interface JournalOptions {
   readonly checkpoint: JournalCheckpointsOptions['run']
 }
 
-/** Pads groups, and extends files. */
+/** Zero bytes for padding groups and extending files. */
 const ZEROS = new Uint8Array(1024 * 1024)
 /** The backoff before retrying a write that failed for lack of a resource. */
 const RETRY_US = 1_000_000
-/** New files are slower to write than reused ones, so one erasure serves all requests of this period. */
+/**
+ * Erase requests are batched for this long, because erasing creates new files, which are slower to write than reused
+ * ones.
+ */
 const ERASE_DELAY_US = 60_000_000
 /** An entry that belongs to no log, so a replay ignores it. */
 const NO_OP = { key: journalKey(ZERO_UUID, 0), op: 'trim', from: 0, end: 0, log: null, generation: 0 } as const
 
 /**
- * Makes appends durable: one journal for all logs of a directory. Every change of a log goes to the page cache of its
- * segments and to the journal. The journal makes one synchronous write at a time, with the changes that arrived
- * meanwhile (a group). Its files are reused once a checkpoint has synced the segments with the same records. Large
- * appends are synced in their segments first, and a later group has only their offsets. Either way, nothing is durable
- * before its group.
+ * The write-ahead log that makes appends durable for all logs of a directory.
+ *
+ * Every change goes both to the page cache of its segment and to the journal. The journal makes one synchronous write
+ * at a time, containing all changes that have arrived since the last (a "group"). A journal file is reused once a
+ * checkpoint has synced the segments that hold its records.
+ *
+ * Large appends are synced in their segments instead, and a later group records only their offsets. Either way, a
+ * change is durable only once its group is on disk.
  */
 export class Journal {
   /** The random id of this journal. Groups with another id belong to an earlier journal. */
@@ -76,7 +82,7 @@ export class Journal {
   readonly backlog: JournalBacklog
   private readonly header = new Uint8Array(headerBytes(LIMITS.journalGroupEntries + COMPLETING_ENTRIES))
   private readonly queue = new JournalQueue()
-  /** The logs that may have enough in the queue to sync it in their segments. */
+  /** The logs whose queued appends may be large enough to sync directly in their segments. */
   private readonly large = new Set<JournaledLog>()
   private nextNumber = 1
   private scheduled = false
@@ -85,7 +91,7 @@ export class Journal {
   private eraseTimer: Timer | null = null
   private writing: Group | null = null
   private ended = false
-  /** The error of the current group during a shortage. */
+  /** The resource shortage that is blocking the current group's write, if any. */
   private shortage: IoError | null = null
   /** All entries up to this number are on disk. */
   private written = 0
@@ -94,7 +100,7 @@ export class Journal {
   /** Number of groups written, and their bytes. */
   groups = 0
   bytes = 0
-  /** Bytes of large appends, which no group has. */
+  /** The bytes of large appends that bypassed the journal. */
   skippedBytes = 0
 
   constructor(options: JournalOptions) {
@@ -113,7 +119,10 @@ export class Journal {
     this.files.adopt(slots, (error) => (error === null ? this.files.roll(done) : done(error)))
   }
 
-  /** Adds batches that were appended to a log that ended at `from`. `copy` is their position in the tail cache, if they have one. */
+  /**
+   * Journals batches that were appended at offset `from`. `copy` is their position in the tail cache, if they are
+   * cached.
+   */
   addAppend(log: JournaledLog, from: number, batches: readonly Uint8Array[], copy: Chunk | null): void {
     const { journalKey: key, generation } = log
     const slab = copy?.slab ?? null
@@ -127,7 +136,7 @@ export class Journal {
       if (bytes + (batches[index + 1]?.length ?? LIMITS.journalEntryBytes) <= LIMITS.journalEntryBytes) continue
       const end = nextOffset(batch, 0)
       if (slab !== null) this.options.tails.pin(slab)
-      // The caller may reuse the memory of the batches.
+      // Copy uncached batches, because the caller may reuse their memory.
       const own = slab === null ? batches.slice(first, index + 1).map((one) => new Uint8Array(one)) : NO_PAYLOAD.batches
       this.push({ key, log, generation, op: 'append', from: begin, end, bytes, slab, at, batches: own, done: null })
       begin = end
@@ -137,7 +146,10 @@ export class Journal {
     }
   }
 
-  /** Adds a truncation, restart or new log start. `done` is called once it is on disk, after the durable report. */
+  /**
+   * Journals a truncation, restart or new log start. `done` is called once the entry is on disk and the log has been
+   * notified.
+   */
   addChange(log: JournaledLog, change: LogChange, done: Done<void> | null = null): void {
     const { journalKey: key, generation, endOffset: end } = log
     this.push({ key, log, generation, ...change, end, ...NO_PAYLOAD, done, isIncomplete: end < log.logStart })
@@ -154,7 +166,7 @@ export class Journal {
     return this.writing?.number ?? this.nextNumber
   }
 
-  /** Whether startup may replay this group although it finds the next one that is written. */
+  /** Whether startup may still replay this group after the next group has been written. */
   needs(group: number): boolean {
     return group >= this.checkpoints.firstNeeded
   }
@@ -183,8 +195,8 @@ export class Journal {
   }
 
   /**
-   * Calls `done` once startup will not replay anything that was added before this call, because the segments have all of it. This needs a
-   * checkpoint and then one more group, which makes the earlier ones unnecessary. That group repeats the log start of `log`.
+   * Calls `done` once startup will no longer replay anything added before this call. That takes a checkpoint, and then
+   * one more group to record that the earlier groups are obsolete. The extra group just repeats the log start of `log`.
    */
   releaseRecords(log: JournaledLog, done: Done<void>): void {
     const steps = [
@@ -200,12 +212,18 @@ export class Journal {
     return this.files.hasInherited
   }
 
-  /** Replaces all files. They keep released records until these are overwritten, which never happens on an idle node. */
+  /**
+   * Schedules the replacement of all journal files. Otherwise obsolete records stay in them until overwritten, which
+   * never happens on an idle node.
+   */
   eraseSoon(): void {
     if (!this.ended) this.eraseTimer ??= this.options.world.timers.after(ERASE_DELAY_US, () => this.erase())
   }
 
-  /** The first group begins a new file. The second one follows a checkpoint, and so releases the old files. */
+  /**
+   * Replaces all files by writing two groups. The first starts a new file. The second follows a checkpoint, and so
+   * releases the old files.
+   */
   private erase(): void {
     this.eraseTimer = null
     if (this.options.space.full) return this.eraseSoon()
@@ -272,16 +290,19 @@ export class Journal {
     this.writeGroup(this.writing)
   }
 
-  /** A log that cannot sync its appends now stays in the set, and tries again before the next group. */
+  /**
+   * Starts segment syncs for the logs with large appends. A log that cannot sync now is tried again before the next
+   * group.
+   */
   private startSyncs(): void {
     if (this.large.size === 0) return
-    // Syncs that begin together share one group, unless other appends cause an earlier one.
+    // Syncs that start together are recorded in one journal group, unless other appends trigger a write sooner.
     const round = { running: 0 }
     for (const log of this.large) if (!this.queue.isLarge(log) || this.startSync(log, round)) this.large.delete(log)
   }
 
   private startSync(log: JournaledLog, round: { running: number }): boolean {
-    // The sync may not cover entries that are added later.
+    // Remember the last queued entry, because the sync may not cover later ones.
     const until = this.queue.added
     const hasBegun = log.sync.appends.run(this.bytesOf(log), (isSynced) => {
       if (this.ended) return
@@ -315,10 +336,11 @@ export class Journal {
     const { file, at, growth } = position
     const size = file.size
     const used = group.parts.reduce((sum, part) => sum + part.length, 0)
-    // A write that extends the file is slow with any window.
+    // Do not treat a write that extends the file as urgent, because a smaller I/O window would not speed it up.
     this.options.io.shares.expectCommit(growth === 0 && group.entries.some(isSmallAppend))
     file.writeAt(at, [...group.parts, ZEROS.subarray(0, group.bytes - used + growth)], (error) => {
-      // After any other error it is unknown what is on disk, and a retry could succeed without writing the data.
+      // Retry only after ENOSPC. After any other error the state on disk is unknown, and a retry could succeed without
+      // writing the data.
       if (error?.code === 'ENOSPC') return this.retryLater(group, error)
       if (error !== null) return this.fail(error)
       this.options.space.wrote(Math.max(0, at + group.bytes + growth - size))
@@ -328,7 +350,7 @@ export class Journal {
 
   private rollFile(group: Group): void {
     this.files.roll((error) => {
-      // Nothing was written, so every shortage is temporary.
+      // Nothing was written yet, so it is safe to retry after any resource shortage.
       if (error !== null) return isResourceShortage(error) ? this.retryLater(group, error) : this.fail(error)
       if (this.files.fullCount > 0) this.checkpoints.fileFilled()
       this.writeGroup(group)
@@ -370,7 +392,7 @@ export class Journal {
     else if (!this.queue.isEmpty) this.schedule()
   }
 
-  /** Reports the group as durable: each log once, with its last entry, unless the log was truncated since. */
+  /** Tells each log in the group that it is durable up to its last entry, unless the log was truncated since. */
   private reportDurable({ entries }: Group): void {
     const latest = new Map<JournaledLog, PendingEntry>()
     for (const entry of entries) {

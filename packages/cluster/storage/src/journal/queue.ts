@@ -1,25 +1,28 @@
 import { LIMITS } from '@millrace/base'
 import { groupCount, type JournaledLog, NO_PAYLOAD, type PendingEntry } from './group.ts'
 
-/** An entry counts as at least this much when the logs take turns. */
+/** The minimum size charged to an entry when space in a group is shared among logs. */
 const MIN_TURN_BYTES = 256
 
-/** The waiting entries of one partition. A log and its successor share it, because a replay relies on their order. */
+/**
+ * The queued entries of one partition. A recreated log uses the same lane as its predecessor, because a replay relies
+ * on their order.
+ */
 interface Lane {
   readonly name: string
   entries: number
-  /** The bytes of their batches. */
+  /** The total size of the lane's queued batches. */
   bytes: number
-  /** The sequence of its last entry whose batches are synced in their segment. */
+  /** The sequence number of the lane's last entry whose batches are synced in their segment. */
   syncedSequence: number
-  /** Whether the entries after that one wait for a sync of their segment. */
+  /** Whether the entries after `syncedSequence` are waiting for a segment sync. */
   isHeld: boolean
 }
 
 interface Waiting {
   entry: PendingEntry
   readonly lane: Lane
-  /** Its position among all entries that were added, from 1 on. */
+  /** The entry's position in the order of arrival, starting at 1. */
   readonly sequence: number
 }
 
@@ -28,7 +31,7 @@ interface Waiting {
  * partition keep their order, and those of different partitions may overtake each other. It does no I/O.
  */
 export class JournalQueue {
-  /** In the order of their arrival. */
+  /** The queued entries, in order of arrival. */
   #waiting: Waiting[] = []
   readonly #lanes = new Map<string, Lane>()
   readonly #names = new WeakMap<Uint8Array, string>()
@@ -77,7 +80,7 @@ export class JournalQueue {
     this.#waiting.push({ entry, lane, sequence: ++this.#added })
   }
 
-  /** Keeps the entries of a large log out of the groups until `release`, except for those that are synced already. */
+  /** Holds back the entries of a log with large appends until `release`, except those that are already synced. */
   hold(log: JournaledLog): void {
     ;(this.#laneOf(log) as Lane).isHeld = true
   }
@@ -101,7 +104,10 @@ export class JournalQueue {
     return dropped
   }
 
-  /** Removes the entries of the next group; none if all are held. `fit` returns how many of the bytes it may have. */
+  /**
+   * Dequeues the entries for the next group, or none if all are held. `fit` returns how many of the ready bytes the
+   * group may contain.
+   */
   take(fit: (bytes: number) => number): PendingEntry[] {
     const ready = this.#waiting.filter(({ lane, sequence }) => !lane.isHeld || sequence <= lane.syncedSequence)
     const bytes = totalBytes(ready)
@@ -136,8 +142,9 @@ export class JournalQueue {
 }
 
 /**
- * Fills half of a group with the oldest entries, so that none starves. The other half goes to the entries that have
- * the fewest bytes of their own partition before their end, so that a small append does not wait for a backlog.
+ * Picks the entries of a group fairly. Half of the space goes to the oldest entries, so that none starves. The other
+ * half favors entries with few bytes queued in their own partition, so that a small append does not wait behind another
+ * partition's backlog.
  */
 function takeTurns(ready: readonly Waiting[], maxBytes: number): Waiting[] {
   const maxEntries = LIMITS.journalGroupEntries
@@ -148,7 +155,7 @@ function takeTurns(ready: readonly Waiting[], maxBytes: number): Waiting[] {
   const candidates: { readonly waiting: Waiting; readonly rank: number }[] = []
   for (const waiting of ready.slice(oldest)) {
     const { entry, lane } = waiting
-    // An incomplete entry waits until it is among the oldest, where it stays together with those that complete it.
+    // An incomplete entry never jumps the queue, so that it stays in one group with the entries that complete it.
     const rank = entry.isIncomplete === true ? Infinity : (ranks.get(lane) ?? 0) + Math.max(entry.bytes, MIN_TURN_BYTES)
     ranks.set(lane, rank)
     if (rank <= freeBytes + maxEntries * MIN_TURN_BYTES) candidates.push({ waiting, rank })

@@ -18,9 +18,9 @@ export interface RecoveredJournal {
   readonly firstNeeded: number
   readonly files: number
   readonly groups: number
-  /** Bytes of batches. */
+  /** The total size of the batches in the journal. */
   readonly bytes: number
-  /** The logs whose batches follow large appends, which only their segments have. */
+  /** The number of logs whose journaled batches follow large appends that are only in the segments. */
   readonly mixedLogs: number
 }
 
@@ -34,14 +34,14 @@ interface FileRun {
   readonly groups: readonly DecodedGroup[]
   /** The position after the last group. */
   readonly end: number
-  /** The largest group number in an intact header after the run, and its position; -1 for none. */
+  /** The highest group number in an intact header after this run, or -1 if there is none. */
   readonly later: number
   readonly laterAt: number
 }
 
 /**
- * Reads the journal after a crash, up to the first damaged group: the last write may be incomplete. If intact groups follow a damaged one,
- * it was not the last write, and its records were acknowledged. Then reading fails, because it is unknown which records are missing.
+ * Reads the journal after a crash, up to the first damaged group, because the last write may be incomplete. Fails if
+ * intact groups follow the damaged one: acknowledged records are then lost, and there is no way to tell which.
  */
 export function readJournal(disk: Disk, path: string, done: Done<RecoveredJournal | null>): void {
   listSlots(disk, path, (error, slots) => {
@@ -94,7 +94,7 @@ function readFiles(
       },
       MAX_FILE_BYTES,
     )
-  // One at a time, because each file is read completely into memory.
+  // Read one file at a time, because each is loaded into memory in full.
   eachLimited(paths, 1, readOne, (error) => {
     if (error !== null) return done(error, null)
     try {
@@ -112,7 +112,7 @@ function scanFile(path: string, bytes: Uint8Array, journalId: Uint8Array): FileR
   for (;;) {
     const group = decodeGroup(bytes, end, journalId)
     const before = groups.at(-1)
-    // From here on the file has older groups, from before it was reused.
+    // Stop at the first break in the sequence. The rest of the file holds old groups from before it was reused.
     if (group === null || (before !== undefined && group.number !== before.number + 1)) break
     groups.push(group)
     end += group.bytes

@@ -9,7 +9,7 @@ export type SegmentSizes = readonly [baseOffset: number, log: number, index: num
 
 /** A fully synced log. */
 export interface SettledLog {
-  /** The name of its directory. */
+  /** The name of the log's directory. */
   readonly name: string
   readonly topicId: Uuid
   readonly incarnation?: number
@@ -23,7 +23,6 @@ export interface SettledLog {
 const VERSION = 0
 const CHECKSUM_BYTES = 10
 
-/** The content of the file. */
 export interface SettledFile {
   readonly version: typeof VERSION
   readonly journalId: string
@@ -32,12 +31,15 @@ export interface SettledFile {
   readonly logs: readonly SettledLog[]
 }
 
-/** Reads the file of this journal. If it is missing, damaged or that of an earlier journal, nothing is known, and all logs are checked. */
+/**
+ * Reads the list of settled logs. If the file is missing, damaged or from an earlier journal, the list is empty and all
+ * logs are checked.
+ */
 export function readSettledLogs(disk: Disk, path: string, journalId: Uint8Array, done: Done<SettledFile>): void {
   const nothing: SettledFile = { version: VERSION, journalId: toHex(journalId), firstNeeded: 1, logs: [] }
   readSmallFile(disk, `${path}/${SETTLED_LOGS}`, (error, bytes) => {
     const settled = bytes === null ? null : parse(bytes)
-    // The file only saves work, so one that cannot be read does not keep the logs offline.
+    // Ignore EIO: the file is only an optimization, so it must not keep the logs offline.
     done(
       error?.code === 'EIO' ? null : error,
       settled?.version === VERSION && settled.journalId === nothing.journalId ? settled : nothing,
@@ -45,7 +47,7 @@ export function readSettledLogs(disk: Disk, path: string, journalId: Uint8Array,
   })
 }
 
-/** The content of the file, in parts. Each line has one log. */
+/** Encodes the file as a list of buffers, with one line per log. */
 export function encodeSettledLogs(
   journalId: Uint8Array,
   firstNeeded: number,

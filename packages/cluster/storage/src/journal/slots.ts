@@ -3,17 +3,23 @@ import { journalFileName, parseJournalName } from '../disk/file-names.ts'
 import { eachLimited } from '../disk/flow.ts'
 import { hasJournalPrefix, JOURNAL_PREFIX_BYTES } from './format.ts'
 
-/** The entries of a directory that have the names of journal files, by their slots (file numbers). */
+/** The directory entries that are named like journal files, by slot (file number). */
 export interface Slots {
   /** Files that a journal has written. Only these are overwritten and removed. */
   readonly own: readonly number[]
-  /** Other files. They may be foreign, or have a damaged beginning. */
+  /** Files with other content. They may be foreign, or journal files with a damaged start. */
   readonly unrecognized: readonly number[]
-  /** Everything that is not `own`, in any case, such as the directories that older releases created for a topic named "journal". */
+  /**
+   * All slots whose name (ignoring case) is used by something else, such as a directory that an older release created
+   * for a topic named "journal".
+   */
   readonly taken: ReadonlySet<number>
 }
 
-/** The limit for the size of a journal file. A file can be larger than its normal size, because a group has at least one batch. */
+/**
+ * The hard limit on the size of a journal file. A file can exceed its normal size, because a group always holds at
+ * least one whole batch.
+ */
 export const MAX_FILE_BYTES = 1024 * 1024 * 1024
 
 export function listSlots(disk: Disk, path: string, done: Done<Slots>): void {

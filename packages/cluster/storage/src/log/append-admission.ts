@@ -3,8 +3,9 @@ import { scheduled } from '../disk/scheduled-file.ts'
 import type { LogState } from './log-state.ts'
 
 /**
- * Implements `PartitionLog.admit`. A sync sends all dirty pages of a segment to the disk, ahead of the next commit of
- * any log. So a log gets no more of them than the I/O window, and its writer waits until their sync has begun.
+ * Implements `PartitionLog.admit`. A sync sends all dirty pages of a segment to the disk at once, which delays the next
+ * commit of every log. So a log's dirty bytes are limited to the I/O window, and beyond that its writer waits for their
+ * sync to start.
  */
 export function admitBytes(log: LogState, firstBytes: number, totalBytes: number): number {
   const { journal, io, files, caughtUp } = log.deps
@@ -13,7 +14,7 @@ export function admitBytes(log: LogState, firstBytes: number, totalBytes: number
   const backlogRoom = journal.backlogRoom(log)
   if (backlogRoom < firstBytes) return 0
   const wanted = Math.min(totalBytes, backlogRoom)
-  // Writeback takes turns with other logs, so small appends never wait for it.
+  // Admit small appends without waiting for writeback, which has to take turns with other logs.
   if (queuedBytes + wanted < LIMITS.largeAppendBytes) return wanted
   const file = files.peek(log.active)
   const syncs = file === null ? null : scheduled(file).syncs

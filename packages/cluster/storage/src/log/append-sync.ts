@@ -4,27 +4,27 @@ import { scheduled } from '../disk/scheduled-file.ts'
 import type { Segment } from '../segment/segment.ts'
 import type { LogState } from './log-state.ts'
 
-/** Large appends of this size in total are worth an early checkpoint. */
+/** Once large appends add up to this size, an early checkpoint pays off. */
 const BULK_BYTES = 2 * 1024 * 1024
 
-/** The other syncs of the log; see `LogSync`. */
+/** The state of the log's regular sync rounds. See `LogSync`. */
 interface SyncRounds {
   readonly isSyncedExceptTail: boolean
   syncRolled(): void
 }
 
 /**
- * Syncs the large appends of one log in its last segment, so that the journal needs no copy of them. The journal then records that the files
- * have the whole log up to there, and startup treats anything less as corruption. So this is done only while one sync of one file makes that
- * true. Otherwise the appends go to the journal, which is always possible.
+ * Syncs a log's large appends directly in its last segment, so that the journal need not copy them. The journal then
+ * records that the files are complete up to that offset, and startup treats anything less as corruption. So this path
+ * is used only if syncing that one file makes the whole log durable. Otherwise the appends go through the journal.
  */
 export class AppendSync {
   private readonly log: LogState
   private readonly rounds: SyncRounds
-  /** The last segment and its size when a sync of it last began. */
+  /** The last segment, and its size at the start of its latest sync. */
   private segment: Segment
   private size: number
-  /** The bytes of large appends since then. */
+  /** The bytes of large appends since the latest sync began. */
   private largeBytes = 0
   /** The callbacks that wait for the running sync; null if there is none. */
   private waiting: Done<void>[] | null = null
@@ -37,14 +37,15 @@ export class AppendSync {
   }
 
   /**
-   * Begins to sync all appends so far, of which the journal would have to write `bytes`. Returns false if that is not
-   * possible. Otherwise `done` later gets whether they are on disk. A failed sync takes the log directory offline.
+   * Starts syncing all appends so far, which saves the journal from writing `bytes` bytes. Returns false if that is not
+   * possible. Otherwise `done` later reports whether they are on disk. A failed sync takes the log directory offline.
    */
   run(bytes: number, done: (isSynced: boolean) => void): boolean {
     const { log } = this
     const { active, deps } = log
     this.largeBytes += bytes
-    // A new log that is filled in bulk, such as a new replica, is written twice until the next checkpoint.
+    // Request an early checkpoint for a new log that is filled in bulk, such as a new replica. Until then, its data is
+    // written twice.
     if (this.largeBytes >= BULK_BYTES && deps.journal?.needs(log.truncation.lastGroup) === true)
       deps.journal.checkpoints.hasten()
     if (!log.isUsable || !this.areFilesTrusted || !this.isMostlyLarge) return false
@@ -57,7 +58,7 @@ export class AppendSync {
       deps.files.getBlocking(active)
     })
     if (rejected !== null) return false
-    // From now on a truncation of these records leaves the files as they are until the journal has it.
+    // From now on, a truncation of these records must reach the journal before it changes the files.
     log.offsets.promiseLargeAppend()
     this.onSyncStart()
     const waiting: Done<void>[] = []
@@ -78,22 +79,29 @@ export class AppendSync {
     this.largeBytes = 0
   }
 
-  /** Waits for the sync in progress. Of two concurrent syncs of a file, only one may report a write error. */
+  /**
+   * Waits for the sync in progress. Syncs of one file must not overlap, because only one of them might report a write
+   * error.
+   */
   whenIdle(done: Done<void>): void {
     if (this.waiting === null) done(null)
     else this.waiting.push(done)
   }
 
   /**
-   * Whether startup will trust the files as they are: no dropped segment is left, and the journal has no creation, restart or truncation of
-   * the log any more. After one of those, startup may remove segments and rely on the journal for their records.
+   * Whether startup will trust the segment files as they are. That requires that no dropped segment is left, and that
+   * the journal no longer holds a creation, restart or truncation of the log. Otherwise startup may remove segments and
+   * rely on the journal for their records.
    */
   private get areFilesTrusted(): boolean {
     const { truncation, store, deps } = this.log
     return !truncation.isUnfinished && store.dropped.size === 0 && deps.journal?.needs(truncation.lastGroup) === false
   }
 
-  /** The appends wait for the sync, so it must not consist mostly of small ones, which the journal already has. */
+  /**
+   * Whether most unsynced bytes come from large appends. Otherwise these would wait for a sync of small appends that
+   * the journal already has.
+   */
   private get isMostlyLarge(): boolean {
     const { active } = this.log
     return 2 * this.largeBytes >= active.size - (active === this.segment ? this.size : 0)

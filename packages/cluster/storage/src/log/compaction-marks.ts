@@ -10,13 +10,13 @@ import type { LogSync } from './sync.ts'
 /**
  * Records what compaction has removed from a log, or from the log that it was copied from.
  *
- * - Below the *purge mark* it may lack tombstones and transaction markers. A replica that has only some of the records below that mark
- *   cannot use this log to bring them up to date.
- * - Below the *compaction mark* are the records that have replaced the removed ones. If an unclean election discards one of them, this log
- *   lacks a value that is the latest of its key again.
+ * - Below the *purge mark*, tombstones and transaction markers may be missing. A replica that ends below this mark
+ *   cannot catch up from this log.
+ * - Below the *compaction mark* are the records that superseded the removed ones. If an unclean election discards such
+ *   a record, the older value becomes current again, but this log no longer has it.
  *
- * A mark is on disk before the log lacks anything that it covers. It has a leader epoch, and covers no records of later ones. So it needs
- * no change when a log is truncated, or is elected before its copy is complete.
+ * A mark is persisted before anything that it covers is removed. It has a leader epoch and covers no records of later
+ * epochs. So it stays valid if the log is truncated, or becomes leader before it is fully copied.
  */
 export class CompactionMarks {
   private readonly log: LogState
@@ -25,7 +25,7 @@ export class CompactionMarks {
   private written: StoredMarks | null
   private readonly write = coalesce((done) => this.writeNow(done))
 
-  /** A mark that an older release has not written covers all that it compacted. */
+  /** If an older release left no mark, the mark defaults to the end of the compacted part. */
   constructor(log: LogState, sync: LogSync, found: StoredMarks | null) {
     const cleaned = { epoch: Math.max(log.lastEpoch, 0), endOffset: Math.min(log.cleanedEnd, log.endOffset) }
     const compaction = found?.compaction ?? cleaned
@@ -46,30 +46,40 @@ export class CompactionMarks {
     return this.marks.compaction
   }
 
-  /** A pass is about to remove records in favor of later ones below `end`. Calls `done` when the marks are on disk, possibly synchronously. */
+  /**
+   * Raises the compaction mark before a pass removes records that are superseded below `end`. Calls `done` when the
+   * marks are on disk, possibly synchronously.
+   */
   raiseCompaction(end: number, done: Done<void>): void {
     const covered = this.coveredEnd(this.compaction)
     if (end <= covered) return this.write(done)
-    // This log was elected with keys missing. From now on the purge mark makes the replicas from before that election copy it.
+    // If this log lacks records below its old compaction mark, it was elected with keys missing. Raise the purge mark,
+    // so that replicas from before that election copy it again.
     const purgedEnd = covered > 0 && covered < this.compaction.endOffset ? covered + 1 : 0
     this.marks = { ...this.marks, compaction: { epoch: this.log.lastEpoch, endOffset: end } }
     this.raisePurge(purgedEnd, done)
   }
 
-  /** A pass is about to purge the log below `end`. Calls `done` when the marks are on disk, possibly synchronously. */
+  /**
+   * Raises the purge mark before a pass purges the log below `end`. Calls `done` when the marks are on disk, possibly
+   * synchronously.
+   */
   raisePurge(end: number, done: Done<void>): void {
     if (end > this.purgedEnd) this.marks = { ...this.marks, purge: { epoch: this.log.lastEpoch, endOffset: end } }
     this.write(done)
   }
 
-  /** The log is about to get records from a leader whose log has this purge mark. */
+  /** Adopts a leader's purge mark, before this log receives records from that leader. */
   adoptPurge(purge: Mark, done: Done<void>): void {
     const { epoch, endOffset } = this.marks.purge
     if (purge.epoch !== epoch || purge.endOffset !== endOffset) this.marks = { ...this.marks, purge }
     this.log.deps.retryOnExhaustion(this.write)(done)
   }
 
-  /** Waits until a restart of the log is on disk, because a crash must not restore the old records without their mark. */
+  /**
+   * Adopts a leader's compaction mark. It first waits until any restart of the log is on disk, so that a crash cannot
+   * restore the old records without their mark.
+   */
   adoptCompaction(compaction: Mark, done: Done<void>): void {
     const { deps } = this.log
     const { journal, world } = deps
@@ -86,7 +96,7 @@ export class CompactionMarks {
     world.timers.after(0, () => inOrder([deps.retryOnExhaustion(flush), deps.retryOnExhaustion(replace)], done))
   }
 
-  /** How far this log has the records below a mark. */
+  /** Returns the offset up to which this log has the records that a mark covers. */
   private coveredEnd({ epoch, endOffset }: Mark): number {
     return Math.min(endOffset, this.log.epochEnd(epoch)?.endOffset ?? 0)
   }
@@ -94,7 +104,7 @@ export class CompactionMarks {
   private writeNow(done: Done<void>): void {
     const { log, marks } = this
     if (marks === this.written) return done(null)
-    // The directory of a closed log may belong to another log.
+    // Write nothing for a closed log, because its directory may belong to another log by now.
     if (log.closed) return done(cancelledError(log.dir))
     const content = encodeMarks(marks.purge, marks.compaction)
     const replace = replaceSmallFile(log.deps.world.disk, log.dir, PURGE_MARK, content)
@@ -105,7 +115,10 @@ export class CompactionMarks {
   }
 }
 
-/** Reads the marks in a log's directory; null if they are damaged. Then they must cover all committed records. */
+/**
+ * Reads a log's compaction marks. The result is null if they are damaged, and the caller must then assume that they
+ * cover all committed records.
+ */
 export function readMarks(world: World, dir: string, done: Done<StoredMarks | null>): void {
   const path = `${dir}/${PURGE_MARK}`
   readSmallFile(world.disk, path, (error, bytes) => {

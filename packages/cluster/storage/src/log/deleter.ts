@@ -8,7 +8,7 @@ import type { LogSync } from './sync.ts'
 export class SegmentDeleter {
   private readonly log: ObservedLog
   private readonly sync: LogSync
-  /** Delayed truncations that have been applied to the files. */
+  /** The number of delayed truncations that have been applied to the files. */
   private appliedCount = 0
   private hasMoreToDrop = false
 
@@ -18,11 +18,13 @@ export class SegmentDeleter {
   }
 
   /**
-   * Moves the log start, and drops the segments below it. In page-cache mode retention drops some of them later:
-   * - All stay until a truncation is on disk. A power loss could restore one of them with its old length, and startup would remove the next
-   *   segment, which it overlaps.
-   * - Those that are not synced stay until they are. Before the new log start is on disk, startup would find a hole in their place.
-   *   On a full disk they are dropped at once, because their sync may wait for the space that they take.
+   * Advances the log start, and drops the segments below it. In page-cache mode, two cases are left to a later
+   * retention check:
+   *
+   * - While a truncation is unsynced, all segments stay. A power loss could restore one at its old length, and startup
+   *   would then remove the next segment, which it overlaps.
+   * - Unsynced segments stay until they are synced. Otherwise startup could find a hole before the new log start is on
+   *   disk. On a full disk they are dropped at once, because their sync may need the space that they occupy.
    */
   advanceLogStart(offset: number): void {
     this.raiseLogStart(Math.min(offset, this.log.endOffset))
@@ -41,7 +43,10 @@ export class SegmentDeleter {
     })
   }
 
-  /** Drops only a few segments. The next ones follow when the files of these are renamed. */
+  /**
+   * Drops the segments below the log start, a few at a time. Each batch waits until the files of the previous one are
+   * renamed.
+   */
   private dropBelowStart(): void {
     const { log } = this
     const { journal, space } = log.deps
@@ -56,7 +61,7 @@ export class SegmentDeleter {
     if (count > 0) this.renameLater(log.store.dropOldest(count, () => log.snapshots?.dropped()))
   }
 
-  /** A delayed truncation is applied to the files, so that dropped segments are not needed any more. */
+  /** Called when a delayed truncation has reached the files, after which dropped segments are no longer needed. */
   onTruncationApplied(): void {
     this.appliedCount++
     if (this.log.store.dropped.size > 0 || this.hasMoreToDrop) this.renameLater([...this.log.store.dropped])
@@ -77,7 +82,8 @@ export class SegmentDeleter {
     const steps = [
       (ended: Done<void>) => this.persistLogStart(ended),
       (ended: Done<void>) => (log.closed ? ended(null) : deps.world.disk.syncDir(log.dir, ended)),
-      // Without the delayed truncation, a crash restores records that are in these files. It gives segments new names, which must be on disk, too.
+      // Keep the files until any delayed truncation is applied and its renames are on disk. Until then, a crash
+      // restores records that are in these files.
       (ended: Done<void>) => {
         const mustStay = log.closed || log.truncation.isDelayed || appliedCount !== this.appliedCount
         ended(mustStay ? null : tryIo(() => this.renameDropped(dropped)))
@@ -101,8 +107,9 @@ export class SegmentDeleter {
   }
 
   /**
-   * Renames the files of segments that wait for their log start to be on disk, where the segments of a log that restarts at `base` may get
-   * these names. The others keep waiting: without a journal, a power loss could restore some of them.
+   * Renames the dropped segments at or above `base` now, because a log that restarts at `base` may need their names.
+   * Other dropped segments still wait for the log start to reach the disk: without a journal, a power loss could
+   * restore only some of them.
    */
   freeNames(base: number): void {
     this.renameDropped([...this.log.store.dropped].filter(({ baseOffset }) => baseOffset >= base))
@@ -112,7 +119,7 @@ export class SegmentDeleter {
     const { store } = this.log
     const { hasHole } = store
     store.discardDropped(dropped)
-    // Until now, sync results were ignored.
+    // Sync again, because sync results were ignored while a power loss could leave a hole.
     if (hasHole && !store.hasHole) this.sync.syncWithoutJournal()
   }
 }

@@ -1,7 +1,7 @@
 import type { Segment } from '../segment/segment.ts'
 import type { LogState } from './log-state.ts'
 
-/** The first dirty offset: nothing from here on is compacted. */
+/** Returns the first offset that has not been compacted yet. */
 export function firstDirtyOffset({ cleanedEnd, logStart, endOffset }: LogState): number {
   return cleanedEnd < logStart || cleanedEnd > endOffset ? logStart : cleanedEnd
 }
@@ -10,7 +10,10 @@ export function segmentEnd({ segments, endOffset }: LogState, at: number): numbe
   return segments[at + 1]?.baseOffset ?? endOffset
 }
 
-/** Whether `min.compaction.lag.ms` protects a segment. A record dated in the future counts from the last write. */
+/**
+ * Whether `min.compaction.lag.ms` protects a segment. For a timestamp in the future, the time of the last write is
+ * used.
+ */
 export function isWithinMinLag(log: LogState, segment: Segment, nowMs: number): boolean {
   const { minCompactionLagMs } = log.config
   if (minCompactionLagMs <= 0) return false
@@ -18,7 +21,10 @@ export function isWithinMinLag(log: LogState, segment: Segment, nowMs: number): 
   return nowMs - (largest >= 0 && largest <= nowMs ? largest : segment.modifiedMs) < minCompactionLagMs
 }
 
-/** The size of the dirty segments if they are enough for a compaction, also if that must wait for syncs, followers or transactions; else 0. */
+/**
+ * Returns the size of the dirty segments, or 0 if they are too small to trigger a compaction. They count even if
+ * compaction must still wait for syncs, followers or transactions.
+ */
 export function cleanableBytes(log: LogState, nowMs: number): number {
   const { cleanupPolicy, minCleanableDirtyRatio } = log.config
   if (!cleanupPolicy.includes('compact')) return 0

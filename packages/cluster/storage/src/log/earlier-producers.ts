@@ -7,11 +7,11 @@ import type { LogState } from './log-state.ts'
 const NEWLINE = 10
 
 /**
- * Keeps the observer's state below the first segment of a tiered log, whose earlier records are still readable. Snapshots are only a cache,
- * and without them the state of those records could not be rebuilt.
+ * Persists the producer state for the records of a tiered log that lie below its first local segment. Snapshots are
+ * only a cache, and this state could not be rebuilt without them.
  *
- * The file has a line with the topic id and an offset, and then the state below that offset. It serves any log start up to there, so it is
- * written at each roll, before the segment is uploaded and deleted.
+ * The file has a line with the topic ID and an offset, followed by the state below that offset. It is valid for any log
+ * start up to that offset, so it is written at each roll, before the segment is uploaded and deleted.
  */
 export class EarlierProducers {
   private readonly log: LogState
@@ -42,12 +42,15 @@ export class EarlierProducers {
     })
   }
 
-  /** Gives the observer the state below `first` from the bytes of the file. Returns false if they do not have it. */
+  /**
+   * Loads the state below offset `first` from the file's bytes into the observer. Returns false if the file does not
+   * contain it.
+   */
   load(bytes: Uint8Array, first: number): boolean {
     const { log, observer } = this
     const stateAt = bytes.indexOf(NEWLINE) + 1
     const [topicId, offset] = new TextDecoder().decode(bytes.subarray(0, stateAt)).split(' ')
-    // An older state lacks the last batches of its producers, whose next ones would then be rejected.
+    // Do not load a stale state: it lacks the producers' latest batches, so their next batches would be rejected.
     if (Number(offset) < first) return false
     if (topicId === log.topicId && observer.load(bytes.subarray(stateAt), first))
       return observer.load(observer.snapshotBelow?.(first) ?? null, first)
@@ -59,7 +62,7 @@ export class EarlierProducers {
 
   private writeNow(done: Done<void>): void {
     const { log, content } = this
-    // The directory of a closed log may belong to another log.
+    // Write nothing for a closed log, because its directory may belong to another log by now.
     if (!log.isUsable || content.length === 0) return done(null)
     replaceSmallFile(log.deps.world.disk, log.dir, EARLIER_PRODUCERS, content)(done)
   }

@@ -6,9 +6,9 @@ import { CorruptLogError } from '../segment/segment-file.ts'
 import type { LogState } from './log-state.ts'
 
 /**
- * Checks the end of a log that crash recovery assumed to be unchanged, because its files have the right sizes. This happens before the
- * first read from the files, and before a compaction replaces them: the last index entry and all batches from there on are compared with what the log should have. Damage
- * quarantines the log.
+ * Verifies the end of a log that crash recovery skipped because its file sizes matched. It checks the last index entry
+ * and all later batches, and quarantines the log if they are damaged. The check runs before the files are first read or
+ * compacted.
  */
 export class LogEndCheck {
   private readonly log: LogState
@@ -26,7 +26,10 @@ export class LogEndCheck {
     this.generation = log.generation
   }
 
-  /** Calls `done` after the check, whatever it found. The log needs it only once, unless descriptors or memory were lacking: then `done` gets that error. */
+  /**
+   * Runs the check and calls `done`, whatever the result. If file descriptors or memory run out, `done` receives that
+   * error and the check must run again.
+   */
   run(done: Done<void>): void {
     this.waiting.push(done)
     if (this.waiting.length === 1) this.begin()
@@ -58,7 +61,10 @@ export class LogEndCheck {
     })
   }
 
-  /** A read error is left to the read that follows. A truncation has checked the end itself, and a removed segment is not read. */
+  /**
+   * Finishes the check. A plain read error is left for the next read to report. Corruption is ignored if the segment
+   * was removed, or if a truncation has since checked the new end.
+   */
   private end(error: IoError | null): void {
     const { log, segment } = this
     const shortage = error !== null && isResourceShortage(error) ? error : null

@@ -8,7 +8,7 @@ import type { EpochEnd, EpochStart } from '../types.ts'
  */
 export class LeaderEpochCache {
   private readonly starts: EpochStart[]
-  /** The epochs in the log's checkpoint file, which is missing if there are none. */
+  /** The epochs in the log's checkpoint file. The file does not exist if there are none. */
   private written: readonly EpochStart[]
 
   /** Loads the content of the log's checkpoint file. */
@@ -48,7 +48,7 @@ export class LeaderEpochCache {
     this.written = epochs
   }
 
-  /** -1 when nothing is known. */
+  /** The latest leader epoch, or -1 if none is known. */
   get lastEpoch(): number {
     return this.starts.at(-1)?.epoch ?? -1
   }

@@ -19,7 +19,7 @@ export interface LogDeps {
   readonly compactor: { pause(log: object): () => void }
   readonly world: World
   readonly io: IoScheduler
-  /** The disk of `world` is the general one of these views. */
+  /** The disk views for each kind of work. `world.disk` is the `general` view. */
   readonly disks: DiskViews
   readonly flushMode: FlushMode
   readonly files: OpenFiles
@@ -40,17 +40,17 @@ export interface LogDeps {
   readonly failed: IoError | null
   /** Takes the directory offline after a disk error, and reports it to all its logs once. */
   fail(error: IoError): void
-  /** Writes the checkpoints. `done` is called once one that began after this call is on disk, or has failed. */
+  /** Writes the checkpoints. `done` is called when a write that started after this call has finished or failed. */
   checkpoint(done: Done<void>): void
   /**
-   * Returns the step with retries while the disk is full or the system lacks file descriptors or memory. It fails with such an error only when
-   * the directory is closed meanwhile, or startup has waited too long for descriptors or memory. Do not use it for a sync of records: a
-   * failed one is final.
+   * Wraps a step so that it retries while disk space, file descriptors or memory are exhausted. It gives up only if the
+   * directory is closed, or if startup has waited too long for descriptors or memory. Never use it to sync records,
+   * because a failed sync must not be retried.
    */
   retryOnExhaustion(step: Step): Step
   /** Whether a call failed for lack of disk space, file descriptors or memory, so that it may succeed later. Logs the shortage. */
   isResourceExhausted(error: IoError): boolean
-  /** Appends that waited for the disk can resume. */
+  /** Called when appends that were waiting for the disk can resume. */
   readonly caughtUp: () => void
   /** Writes the checkpoints again because the high watermark on disk is above the end of a truncated log. */
   lowerCheckpoint(done: (error: IoError | null) => void): void

@@ -22,7 +22,7 @@ export interface InitialState extends InitialOffsets {
   readonly incarnation: number
   readonly partition: number
   readonly dir: string
-  /** At least one, by base offset. */
+  /** The log's segments, sorted by base offset. There is at least one. */
   readonly segments: Segment[]
   readonly epochs: LeaderEpochCache
   readonly marks?: StoredMarks
@@ -32,8 +32,8 @@ export interface InitialState extends InitialOffsets {
 }
 
 /**
- * What all operations on a log see: its identity, whether it is in service, and the owners of its offsets, segments and truncations.
- * `SegmentedLog` adds the operations.
+ * The state shared by all operations on a log: its identity, whether it is in service, and its offsets, segments and
+ * truncations. `SegmentedLog` adds the operations.
  */
 export abstract class LogState implements JournaledLog, LogInspection {
   readonly topic: string
@@ -42,7 +42,7 @@ export abstract class LogState implements JournaledLog, LogInspection {
   readonly partition: number
   /** `<topic>-<partition>`, the log's name in the checkpoints. */
   readonly name: string
-  /** The path of its directory, while the log is open. */
+  /** The path of the log's directory. It is valid only while the log is open. */
   readonly dir: string
   readonly deps: LogDeps
   readonly epochs: LeaderEpochCache
@@ -95,7 +95,7 @@ export abstract class LogState implements JournaledLog, LogInspection {
     return this.#quarantined
   }
 
-  /** Null unless this process has found the damage. */
+  /** The quarantine marker file, or null unless this process quarantined the log. */
   get quarantineMark(): QuarantineMarker | null {
     return this.#quarantineMark
   }
@@ -178,9 +178,9 @@ export abstract class LogState implements JournaledLog, LogInspection {
   }
 
   /**
-   * The segments are synced up to this offset, so missing records below it are damage. The files are truncated below it only after the
-   * journal has the truncation. Page-cache mode has no journal, so there it is limited by the high watermark, below which a log is normally
-   * not truncated.
+   * The offset up to which the segments are synced, so that missing records below it mean damage. A truncation below it
+   * must reach the journal before the files. Page-cache mode has no journal, so it caps this offset at the high
+   * watermark, below which a log is normally not truncated.
    */
   get recoveryPoint(): number {
     if (this.truncation.unsynced === 'restart') return 0
@@ -222,22 +222,25 @@ export abstract class LogState implements JournaledLog, LogInspection {
     this.offsets.setHighWatermark(offset)
   }
 
-  /** Everything below `end` survives a crash. */
+  /** Records that everything below `end` will survive a crash. */
   markDurable(end: number): void {
     this.offsets.markDurable(end)
     this.events.durable(this.durableEnd, this.generation)
   }
 
   /**
-   * The segments are synced below `end`. With a journal this does not make the records durable: the journal may have a truncation of this
-   * log, and then a replay ends where the journal ends.
+   * Records that the segments are synced below `end`. With a journal, that alone does not make the records durable: if
+   * the journal holds a truncation of this log, a replay cuts the log at the journal's end.
    */
   markSynced(end: number): void {
     this.offsets.markSynced(end)
     if (this.deps.journal === null) this.markDurable(end)
   }
 
-  /** Stops all reads and writes of this log, because damage was found. The directory of a closed log may belong to another log by now. */
+  /**
+   * Stops all reads and writes of a damaged log. Does nothing for a closed log, whose directory may belong to another
+   * log by now.
+   */
   quarantine(reason: string): void {
     if (this.quarantined !== null || this.closed) return
     this.#quarantined = reason
@@ -246,7 +249,10 @@ export abstract class LogState implements JournaledLog, LogInspection {
     this.events.quarantined?.(reason)
   }
 
-  /** A read has found damage. The log is quarantined, unless a part cannot be read and no other replica could serve the rest. */
+  /**
+   * Quarantines the log after a read has found damage. A partly unreadable log stays in service if no other replica
+   * could serve the rest.
+   */
   reportCorruption(error: CorruptLogError): void {
     if (error instanceof UnreadableError) this.quarantineUnlessLastCopy(error.message)
     else this.quarantine(error.message)

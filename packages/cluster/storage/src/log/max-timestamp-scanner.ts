@@ -14,8 +14,8 @@ interface ScannedLog {
 }
 
 /**
- * Reads the records of segments to find the newest timestamp, one segment of a directory at a time. Batch headers have it, too, but older
- * releases did not check it for compressed batches, and some producers sent wrong values.
+ * Finds a segment's newest timestamp by reading its records, one segment per directory at a time. Batch headers cannot
+ * be trusted for this: some producers sent wrong values, and older releases did not check them in compressed batches.
  */
 export class MaxTimestampScanner {
   private readonly waiting: (() => void)[] = []
@@ -32,7 +32,7 @@ export class MaxTimestampScanner {
   }
 }
 
-/** Not throttled: retention must keep up with whatever rate the records were produced at. */
+/** Scans a segment without throttling, because retention must keep up with any produce rate. */
 function scanSegment(log: ScannedLog, segment: Segment, done: Done<void>): void {
   const { world, background } = log.deps
   const size = segment.size - segment.bufferedBytes

@@ -21,9 +21,12 @@ export class LogOffsets {
   /** Below this offset startup replays nothing from the journal. */
   #replayStart = 0
   #highestRecoveryPoint = 0
-  /** The highest end of a large append that the journal may have and does not lower. */
+  /**
+   * The highest end offset of a large append that the journal may have recorded, and that no journaled truncation has
+   * lowered.
+   */
   #largeAppendEnd = 0
-  /** The log start that a crash restores, and the number of later ones that the journal lacks. */
+  /** The log start that a crash would restore, and the number of later changes to it that are not journaled yet. */
   #unjournaled: { formerStart: number; count: number } | null = null
 
   constructor(initial: InitialOffsets) {
@@ -69,7 +72,7 @@ export class LogOffsets {
     return this.#cleanedEnd
   }
 
-  /** The highest recovery point that may be on disk and that the journal does not lower. */
+  /** The highest recovery point that may be on disk, and that no journaled truncation has lowered. */
   get highestRecoveryPoint(): number {
     return this.#highestRecoveryPoint
   }
@@ -101,7 +104,7 @@ export class LogOffsets {
     this.#cleanedEnd = end
   }
 
-  /** The journal has released the records below `end`. */
+  /** Records that the journal will no longer replay the records below `end`. */
   markReleased(end: number): void {
     this.#replayStart = Math.max(this.#replayStart, end)
   }
@@ -128,11 +131,12 @@ export class LogOffsets {
   advanceStart(start: number): void {
     assert(start > this.#start && start <= this.#end, 'the log start must rise, and at most to the log end')
     this.#start = start
-    // Its checkpoint records what is on disk. A follower may have less than the records that its leader has deleted.
+    // Cap the high watermark at the durable end, because its checkpoint implies that those records are on disk. A
+    // follower may not have synced all records that its leader has deleted.
     this.#highWatermark = Math.max(this.#highWatermark, Math.min(start, this.#durableEnd))
   }
 
-  /** A log start that replaces `formerStart` was sent to the journal. */
+  /** Called when a new log start, replacing `formerStart`, has been queued for the journal. */
   onStartQueued(formerStart: number): void {
     this.#unjournaled ??= { formerStart, count: 0 }
     this.#unjournaled.count++
@@ -155,7 +159,7 @@ export class LogOffsets {
     this.#generation++
   }
 
-  /** Lowers every offset above the new end, except for the log start and the promises. */
+  /** Lowers every offset above the new end, except the log start and the offsets set by the `promise*` methods. */
   truncateTo(end: number): void {
     assert(end < this.#end, 'a truncation must lower the log end')
     this.#end = end
@@ -166,13 +170,13 @@ export class LogOffsets {
     this.#replayStart = Math.min(this.#replayStart, end)
   }
 
-  /** The log is empty, and continues at `offset`. */
+  /** Resets the offsets to those of an empty log that continues at `offset`. */
   truncateFullyAt(offset: number): void {
     this.#start = this.#end = this.#durableEnd = this.#syncedEnd = this.#highWatermark = offset
     this.#cleanedEnd = this.#replayStart = 0
   }
 
-  /** The log is empty, and its next batch begins at `base` and contains the log start. */
+  /** Prepares an empty log for a first batch that begins at `base` and contains the log start. */
   beginAtBatch(base: number): void {
     assert(base <= this.#start, 'the first batch begins above the log start')
     this.#end = base
@@ -182,8 +186,9 @@ export class LogOffsets {
   }
 
   /**
-   * A delayed truncation to `end` has reached the files. A checkpoint in progress may still write the old recovery point. The journal
-   * lowers it, and keeps the truncation until a later checkpoint.
+   * Called when a delayed truncation to `end` has reached the files. A running checkpoint may still write the old
+   * recovery point. That is safe, because the truncation stays in the journal and overrides it until a later
+   * checkpoint.
    */
   onTruncationApplied(end: number): void {
     this.#highestRecoveryPoint = Math.min(this.#highestRecoveryPoint, end)

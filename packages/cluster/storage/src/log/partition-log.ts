@@ -75,7 +75,10 @@ export class SegmentedLog extends LogState implements PartitionLog {
     return this.marks.compaction
   }
 
-  /** Reports all further changes to the observer. The caller restores its state through the result. */
+  /**
+   * Attaches an observer, which is told of all later changes. The caller restores its state through the returned
+   * object.
+   */
   observe(observer: BatchObserver, { hasEarlierProducers } = { hasEarlierProducers: false }): ProducerSnapshots {
     assert(this.#snapshots === null, 'the log already has an observer')
     this.#snapshots = new ProducerSnapshots(this, { sync: this.sync, observer, hasEarlierProducers })
@@ -96,12 +99,15 @@ export class SegmentedLog extends LogState implements PartitionLog {
     this.checkWritable()
     if (this.deps.space.full)
       throw new IoError('ENOSPC', this.dir, 'the disk has less free space than log.dir.min.free.bytes')
-    // A leader of an older release may send such batches to its followers.
+    // A leader that runs an older release may send its followers compacted batches that need repair.
     for (const batch of batches) repairCompacted(batch, 0)
     this.write(batches, nowMs, writeThrough)
   }
 
-  /** Appends also on a full disk, as a replay and a truncation must. There is no work per record, and only the tail cache copies the bytes. */
+  /**
+   * Appends without the free space check, as a replay and a truncation require. It does no work per record, and only
+   * the tail cache copies the bytes.
+   */
   write(batches: readonly Uint8Array[], nowMs: number, writeThrough = false): void {
     const { store, deps, endOffset: from } = this
     const first = batches[0]
@@ -129,7 +135,7 @@ export class SegmentedLog extends LogState implements PartitionLog {
     this.snapshots?.maybeSnapshot(incoming.bytes)
   }
 
-  /** Copies batches that continue the log at `from`, and returns the offset after them. */
+  /** Adds the batches at offset `from` to the tail cache and the journal. Returns the offset after them. */
   private cacheAndJournal(batches: readonly Uint8Array[], from: number, buffers: boolean): number {
     const { store, deps } = this
     const { journal } = deps
@@ -144,14 +150,14 @@ export class SegmentedLog extends LogState implements PartitionLog {
     return end
   }
 
-  /** The log is empty, and starts inside the batch that begins at `base`. */
+  /** Writes the first batch of an empty log, when the batch begins at `base`, below the log start. */
   private writeAcrossStart(base: number, write: () => void): void {
     const { lastEpoch } = this
     this.reportingShortage(() => this.truncator.beginAtBatch(base))
     try {
       write()
     } catch (error) {
-      // The log is as empty as before, so it must end at its start again.
+      // The write failed and the log is still empty, so move its end back to the log start.
       if (this.deps.failed === null) this.truncator.beginAtBatch(this.logStart)
       if (lastEpoch >= 0) this.beginEpoch(lastEpoch)
       throw error
@@ -184,7 +190,7 @@ export class SegmentedLog extends LogState implements PartitionLog {
     this.guardCorruption(() => {
       const epoch = this.active.load(this.segmentDeps, this.endOffset)
       const known = this.epochs.epochAt(this.endOffset - 1)
-      // The epoch of a batch below the log start is not known.
+      // Skip the check if the last batch is below the log start, where epochs are unknown.
       if (epoch >= 0 && epoch !== known && this.endOffset > this.logStart)
         throw new CorruptLogError(
           this.dir,
@@ -332,7 +338,7 @@ export class SegmentedLog extends LogState implements PartitionLog {
     const { active } = this
     if (active.loaded) active.index.finish()
     for (const segment of this.segments) {
-      // The next startup rebuilds missing index files whose entries are not in memory either.
+      // Skip a missing index whose entries are not in memory either. The next startup rebuilds it.
       if (!segment.index.isOutdated || (!segment.loaded && segment !== active && segment.index.needsRebuild)) continue
       this.store.flushIndex(segment)
       this.store.markDirty(segment)

@@ -11,12 +11,13 @@ import { StateRestore } from './state-restore.ts'
 import type { LogSync } from './sync.ts'
 
 /**
- * A log whose large appends fill an interval within this time takes one snapshot for this many intervals, because
- * creating and removing the files costs it several percent. A disk can have only a few such logs at a time.
+ * If large appends fill a snapshot interval within `intervalUs`, the log takes only one snapshot per `intervals`
+ * intervals. Creating and removing the files would otherwise slow it by several percent. A disk can sustain only a few
+ * such logs at a time.
  */
 const BULK = { intervalUs: 1_000_000, intervals: 4 }
 
-/** A log whose changes must be reported to its observer. It has none until its recovery is complete. */
+/** A log whose changes must be reported to its observer. `snapshots` is null until recovery is complete. */
 export type ObservedLog = LogState & { readonly snapshots: ProducerSnapshots | null }
 
 interface SnapshotDeps {
@@ -26,29 +27,32 @@ interface SnapshotDeps {
 }
 
 /**
- * Updates the observer of a log, and takes snapshots of it: at each roll, every few megabytes, and at a clean shutdown. Each has the observer's state at the
- * offset in its name. For a large state most are increments, with only the changes since the previous one, so that the cost is proportional to the appends.
+ * Keeps a log's observer (its producer state) up to date, and snapshots it at each roll, every few megabytes, and at a
+ * clean shutdown. A snapshot holds the state at the offset in its name. For a large state, most snapshots are
+ * incremental, so their cost is proportional to the appends.
  *
- * The files are a cache and are never synced: a damaged or missing one is replaced by the one before and the batches after it. But a snapshot of
- * truncated records must not be used for the records that replaced them. So a truncation removes the snapshots above it, and syncs the
- * directory before the recovery point passes them; no snapshot is written while a truncation waits for the journal; and startup uses only
- * snapshots at or below the recovery point.
+ * The files are a cache and are never synced. If one is damaged or missing, the state is rebuilt from the previous
+ * snapshot and the log. But a snapshot must never be used after its records were truncated, so:
+ *
+ * - A truncation removes the snapshots above it, and syncs the directory before the recovery point passes them.
+ * - No snapshot is written while a truncation waits for the journal.
+ * - Startup uses only snapshots at or below the recovery point.
  */
 export class ProducerSnapshots {
   readonly observer: BatchObserver
-  /** The observer's state predates a truncation, because the log could not be read for lack of a resource. */
+  /** Whether the observer's state is stale after a truncation, because a resource shortage prevented rebuilding it. */
   outdated = false
   private readonly log: LogState
   private readonly files = new SnapshotFiles()
   private readonly sync: LogSync
   private write: SnapshotWrite | null = null
-  /** A snapshot was skipped, and the next append takes it. */
+  /** Whether a snapshot was skipped, so that the next append must take one. */
   private isDue = false
-  /** The last recovery point that was seen, and the one before. A checkpoint may still be writing the last one. */
+  /** The two most recent recovery points. The newer one may not be on disk yet. */
   private recoveryPoints = { last: 0, written: 0 }
   private intervalBeganUs = -Infinity
   private isPruning = false
-  /** Null unless the log is or was tiered. */
+  /** The producer state below the local log start, or null if the log was never tiered. */
   private earlier: EarlierProducers | null
 
   constructor(log: LogState, { sync, observer, hasEarlierProducers }: SnapshotDeps) {
@@ -59,7 +63,10 @@ export class ProducerSnapshots {
     observer.load(null, log.segments[0]?.baseOffset ?? log.endOffset)
   }
 
-  /** Begins a snapshot for `endOffset`, unless there is one. A small one is written at once. If it fails, the log continues without it. */
+  /**
+   * Starts a snapshot at `endOffset`, unless one exists. A small snapshot is written at once. A failed write does not
+   * affect the log.
+   */
   take(endOffset: number): void {
     const { log, files } = this
     this.isDue = this.outdated || log.truncation.isUnfinished || this.write?.isFinished === false
@@ -77,7 +84,7 @@ export class ProducerSnapshots {
     if (this.log.config.local !== undefined && !this.outdated) this.saveEarlier(offset, () => undefined)
   }
 
-  /** Gives an empty log the state of the records before it. */
+  /** Initializes an empty log with the producer state of the records before its start. */
   inherit(state: Uint8Array, done: () => void): void {
     const { log, observer } = this
     if (!observer.load(state, log.endOffset)) {
@@ -99,7 +106,7 @@ export class ProducerSnapshots {
     this.afterWrite(done)
   }
 
-  /** The state, if it has at most `maxBytes`; else null. */
+  /** Returns the encoded state, or null if it is larger than `maxBytes`. */
   smallState(maxBytes: number): Uint8Array | null {
     if ((this.observer.large?.minSnapshotBytes ?? 0) > maxBytes) return null
     const state = this.observer.snapshot()
@@ -111,7 +118,7 @@ export class ProducerSnapshots {
     this.observer.appended(batch, 0)
   }
 
-  /** Call this after all batches of an append, which have `bytes` together. */
+  /** Takes a snapshot if one is due. Call it once per append, with the total size of its batches. */
   maybeSnapshot(bytes: number): void {
     const { active, endOffset } = this.log
     const interval = LIMITS.producerSnapshotIntervalBytes
@@ -131,7 +138,7 @@ export class ProducerSnapshots {
     const rejected = tryIo(() => this.rebuildIfOutdated())
     if (rejected === null) return
     if (!deps.isResourceExhausted(rejected)) throw rejected
-    // The log is truncated already, so the shortage only delays this.
+    // The truncation has already happened, so retry the rebuild until the shortage is over.
     const retry: Step = (ended) => ended(this.log.closed ? null : tryIo(() => this.rebuildIfOutdated()))
     deps.retryOnExhaustion(retry)((error) => {
       if (error !== null && !isResourceShortage(error) && this.log.quarantined === null) deps.fail(error)
@@ -177,7 +184,8 @@ export class ProducerSnapshots {
     if (toRemove.length === 0) return load()
     const rejected = tryIo(() => this.remove(toRemove))
     if (rejected !== null) return done(rejected)
-    // The next checkpoint may have a recovery point above them, and a power loss must not restore them then.
+    // Sync the removal of the snapshots. The next recovery point may be above them, so a power loss must not bring them
+    // back.
     log.deps.world.disk.syncDir(log.dir, (syncError) => (syncError === null ? load() : done(syncError)))
   }
 
@@ -200,7 +208,10 @@ export class ProducerSnapshots {
     else this.log.deps.world.timers.after(0, done)
   }
 
-  /** The snapshot to which the next one can be an increment. Null if it must be a full one, or if loading the increments would cost more than the state. */
+  /**
+   * Returns the offset of the snapshot that the next one can build on. Returns null if a full snapshot is required, or
+   * would be cheaper to load than the increments.
+   */
   private incrementSince(): number | null {
     const { large } = this.observer
     const { newest } = this.files
@@ -220,14 +231,16 @@ export class ProducerSnapshots {
       )
     const before = this.files.floor(file.endOffset - 1)
     if (before?.since === null && file.since === null) {
-      // One in the middle of a small segment saves little.
+      // Remove the previous snapshot if it is in the middle of a small segment, where it saves little replay.
       const { baseOffset, size } = segmentAt(log.segments, before.endOffset)
       if (baseOffset < before.endOffset && size < LIMITS.producerSnapshotIntervalBytes) this.removeObsolete([before])
     }
     this.prune()
   }
 
-  /** Removes the snapshots that are not needed any more. The one that is being written may need any of them. */
+  /**
+   * Removes obsolete snapshots. Does nothing while a snapshot is being written, because that may build on any of them.
+   */
   private prune(): void {
     const { log, recoveryPoints } = this
     if (this.isPruning || this.write?.isFinished === false || log.closed || log.quarantined !== null) return
@@ -245,7 +258,10 @@ export class ProducerSnapshots {
     })
   }
 
-  /** Returns whether all are gone. Those that stay are valid, and the next snapshot retries. */
+  /**
+   * Removes obsolete snapshots, and returns whether all are gone. Any that remain are still valid, and are retried
+   * after the next snapshot.
+   */
   private removeObsolete(toRemove: readonly SnapshotFile[]): boolean {
     const { dir, deps } = this.log
     const error = tryIo(() => this.remove(toRemove))
@@ -261,7 +277,9 @@ export class ProducerSnapshots {
     this.removeAll(this.files.all.filter(({ endOffset }) => endOffset > offset))
   }
 
-  /** Removes the snapshots at once or, if a resource is missing, as soon as possible. Throws `IoError` after another error. */
+  /**
+   * Removes the snapshots, retrying in the background during a resource shortage. Throws `IoError` on any other error.
+   */
   private removeAll(toRemove: readonly SnapshotFile[]): void {
     if (toRemove.length === 0) return
     const isRetrying = this.log.truncation.staleSnapshots.size > 0
@@ -285,7 +303,10 @@ export class ProducerSnapshots {
     })
   }
 
-  /** Takes the log directory offline, because the next startup would use the invalid snapshot. A quarantined log is not used. */
+  /**
+   * Takes the log directory offline, because the next startup would load the invalid snapshot. A quarantined log is
+   * exempt, because it is never loaded.
+   */
   private removalFailed(error: IoError): void {
     if (this.log.quarantined === null) this.log.deps.fail(error)
   }
@@ -300,7 +321,7 @@ export class ProducerSnapshots {
     this.log.store.markDirDirty()
   }
 
-  /** Throws `IoError`, and then the list has the remaining ones. */
+  /** Removes the snapshot files. If it throws `IoError`, the snapshots not yet removed stay listed. */
   private remove(toRemove: readonly SnapshotFile[]): void {
     let count = 0
     try {

@@ -1,10 +1,13 @@
 import { type Done, isResourceShortage, replaceSmallFile, type World } from '@millrace/base'
 import { QUARANTINED } from '../disk/file-names.ts'
 
-/** The file content of a repaired log, in place of the reason. Older releases treat it as a reason, and do not use the log. */
+/**
+ * The content of the quarantine file after a repair. Older releases read it as a quarantine reason, and so do not use
+ * the log.
+ */
 export const REPAIRED = 'the log was repaired, and lacks what could not be read'
 
-/** The file content during a repair. The repair's notes follow. */
+/** The content of the quarantine file while a repair runs, followed by the repair's notes. */
 export const INTERRUPTED = 'its repair was interrupted'
 
 /** The reason for a quarantine, from the content of its file. */
@@ -15,7 +18,7 @@ export function parseReason(bytes: Uint8Array | null): string {
 
 /** The marker file that reports a corrupt log to the next startup. */
 export interface QuarantineMarker {
-  /** A resource was missing for the last write. The next checkpoint retries it. */
+  /** Whether a resource shortage prevented the last write. The next checkpoint retries it. */
   isDue: boolean
   write(done: Done<void>): void
 }

@@ -23,7 +23,7 @@ import type { LogState } from './log-state.ts'
 
 /** The number of cached positions for sequential readers. */
 const CACHED_POSITIONS = 8
-/** The max restarts of a read because the log changed meanwhile. */
+/** How many times a read may restart because the log changed under it. */
 const MAX_ATTEMPTS = 8
 
 interface CachedPosition {
@@ -32,7 +32,6 @@ interface CachedPosition {
   readonly position: number
 }
 
-/** One read of a log. */
 export interface LogRead {
   readonly from: number
   readonly maxBytes: number
@@ -41,7 +40,7 @@ export interface LogRead {
   readonly memory: ReadMemory
   /** Whether to check the CRC of batches that come from disk. */
   readonly checkCrc: boolean
-  /** Whether it may read deleted records that the segments still have. */
+  /** Whether the read may return deleted records that are still in the segments. */
   readonly isPinned?: boolean
 }
 
@@ -49,7 +48,7 @@ interface ReadRequest extends LogRead {
   /** The buffer from `memory`; a restarted read reuses it. */
   into: Uint8Array
   attempts: number
-  /** A part of the file cannot be read, so only the bytes of the first batch are requested. */
+  /** Whether to read only the first batch, because part of the file is unreadable. */
   firstBatchOnly: boolean
   /** The file that could not be opened; null if there is none. */
   failedPath: string | null
@@ -99,7 +98,7 @@ export class LogReader {
     this.endCheck = new LogEndCheck(this.log, () => (this.endCheck = null))
   }
 
-  /** Runs that check, if it is pending. */
+  /** Runs the `LogEndCheck` if it is still pending. */
   checkEnd(done: Done<void>): void {
     if (this.endCheck === null) done(null)
     else this.endCheck.run(done)
@@ -183,7 +182,10 @@ export class LogReader {
     this.retryOrFail(request, segment, error)
   }
 
-  /** Writes buffered appends first, so that the file has them. During a shortage reads only what the file already has. */
+  /**
+   * Starts reading a segment, after writing any buffered appends to its file. If a resource shortage prevents that
+   * write, it reads only what the file already has.
+   */
   private begin(request: ReadRequest, segment: Segment, position: number, indexedOffset = -1): void {
     const { log } = this
     const rejected = segment === log.active ? tryIo(() => log.store.writeBuffered()) : null
@@ -208,7 +210,8 @@ export class LogReader {
       if (error !== null) return this.onOpenError(request, window, error)
       if (request.into.length < wanted) request.into = request.memory.take(wanted)
       const into = request.into.subarray(0, wanted)
-      // Only readers that copy the log, such as followers and uploads, have its CRCs checked.
+      // Only readers that copy the log (followers and uploads) request CRC checks, so those reads use the `copy` I/O
+      // class.
       readSegment(request.checkCrc ? scheduled(file).readingAs('copy') : file, window.position, into, (readError) => {
         if (readError === null) this.onRead(request, window, into)
         else if (readError instanceof UnreadableError) this.onUnreadable(request, window, readError)
@@ -226,10 +229,13 @@ export class LogReader {
     this.start(request)
   }
 
-  /** If the log stays in service, the first batch may lie before the part that cannot be read. */
+  /**
+   * Handles an unreadable part of a file. If the log stays in service, it retries with only the first batch, which may
+   * lie before that part.
+   */
   private onUnreadable(request: ReadRequest, { segment, generation }: Window, error: UnreadableError): void {
     const { log } = this
-    // A truncation makes the file shorter, too.
+    // The file may be short because of a truncation rather than damage. If so, restart the read.
     if (generation !== log.generation || segment.removed) return this.start(request)
     log.reportCorruption(error)
     if (request.firstBatchOnly || log.quarantined !== null) return request.done(error, EMPTY_SLICE)
@@ -237,12 +243,16 @@ export class LogReader {
     this.start(request)
   }
 
-  /** What the request allows, without the beginning of a large batch that would not fit and so be read twice. */
+  /**
+   * Returns how many bytes to read. It stops before a large batch that would not fit into the response, to avoid
+   * reading its start twice.
+   */
   private usefulBytes({ maxBytes }: ReadRequest, { segment, position }: Window): number {
     const { indexIntervalBytes } = this.log.config
     const allowed = maxBytes + Math.min(indexIntervalBytes, LIMITS.offsetScanBytes)
     const last = segment.index.startBefore(position + allowed)
-    // A batch that ends more than an interval after the last entry is followed by the next entry, which is too far.
+    // Read at most one index interval past the last entry. A batch that goes further ends at the next entry, which is
+    // beyond the limit.
     const fitting = last + indexIntervalBytes - position
     return last >= position && allowed - fitting >= LIMITS.wastedReadBytes ? fitting : allowed
   }
@@ -258,7 +268,8 @@ export class LogReader {
     switch (found.kind) {
       case 'slice':
         this.cachePosition(found.nextOffset, window.segment, window.position + found.to)
-        // The index shows later reads where large batches end. They need not wait for it.
+        // Much of this read was wasted. Load the index in the background, so that later reads know where large batches
+        // end.
         if (bytes.length - found.to >= LIMITS.wastedReadBytes && !isIndexInMemory(window.segment, found.nextOffset))
           this.loadIndex(window.segment)
         for (let at = found.from; at < found.to; at += batchBytes(bytes, at)) repairCompacted(bytes, at)
@@ -315,7 +326,7 @@ export class LogReader {
   }
 
   private retryOrFail(request: ReadRequest, segment: Segment, error: IoError): void {
-    // A truncation, retention or the limit of open files closed or removed the file.
+    // Restart the read if the file was closed or removed by a truncation, retention or the open file limit.
     const gone = error.code === 'ECLOSED' || (error.code === 'ENOENT' && segment.removed)
     if (gone && !this.log.closed) return this.start(request)
     request.done(error, EMPTY_SLICE)
@@ -330,7 +341,10 @@ export class LogReader {
 const NO_BYTES = new Uint8Array(0)
 const EMPTY_SLICE: LogSlice = { parts: [], bytes: 0, nextOffset: -1 }
 
-/** Whether a search for the offset needs no read of the index file. The newest entries are in memory also when the file is not. */
+/**
+ * Whether the offset can be looked up without reading the index file. The newest entries are in memory even if the file
+ * is not loaded.
+ */
 function isIndexInMemory(segment: Segment, offset: number): boolean {
   return segment.index.lookup(segment.relative(offset)) !== null
 }

@@ -8,26 +8,29 @@ import { cleanableBytes } from './dirty-part.ts'
 import type { LogState } from './log-state.ts'
 import type { LocalRetention, LogConfig, RetentionLimits, RetentionOptions, RetentionQuery } from '../types.ts'
 
-/** Differences up to this between record timestamps and our clock are ignored. */
+/** The tolerated clock skew between record timestamps and the broker's clock. */
 const TOLERANCE_MS = 10_000
 /** The warning about timestamps in the future is repeated once a day. */
 const WARN_AGAIN_MS = 24 * 60 * 60 * 1000
 
 const LOWERED = 'retention.bytes, which was lowered to free space on the full disk'
 
-/** The setting by which a segment is deleted; null if all of its records are below the log start. */
+/** The setting that causes a segment's deletion, or null if the segment is entirely below the log start. */
 type Reason = 'retention.ms' | 'retention.bytes' | typeof LOWERED | null
 
-/** `unread`: the segment is expired by its batch headers, but its records must confirm that. `future`: its last write is old, but a record is dated in the future. */
+/**
+ * A segment's age for retention. `unread` means that its batch headers say it has expired, but its records must confirm
+ * that. `future` means that its last write is old, but a record is dated in the future.
+ */
 type Age = 'young' | 'expired' | 'unread' | 'future'
 
-/** What one check applies. */
+/** The parameters of one retention check. */
 interface RetentionCheck extends RetentionLimits {
-  /** A leader must free space on a full disk. */
+  /** Whether this is a leader that must free space on a full disk. */
   readonly mustFreeSpace: boolean
-  /** Reading the ages of segments must not take more than a turn. */
+  /** Whether the check must stop reading segment ages when its time slice is used up. */
   readonly isTimeSliced: boolean
-  /** The limits are those for the local copies of a tiered log. */
+  /** Whether the limits are the local retention of a tiered log. */
   readonly isLocal: boolean
 }
 
@@ -36,25 +39,28 @@ type RollableLog = LogState & { rollEmpty(nowMs: number): void }
 const UNLIMITED: RetentionLimits = { retentionMs: -1, retentionBytes: -1 }
 
 /**
- * Deletes the oldest segments of a log: those below the log start and, with the delete policy, those that exceed `retention.bytes` or whose
- * newest record is older than `retention.ms`. Deletes only whole segments below the high watermark, and stops at the first one that must
- * stay.
+ * Deletes the oldest segments of a log. Segments below the log start always go. With the delete policy, so do segments
+ * that exceed `retention.bytes` or whose newest record is older than `retention.ms`. Only whole segments below the high
+ * watermark are deleted, up to the first that must stay.
  *
- * The rest has at least `retention.bytes`, with one exception. On a full disk nothing can be appended that would replace a large segment, so
- * lowering the setting would free nothing. Then a leader also deletes segments while the log is more than twice as large as it should be.
+ * At least `retention.bytes` remain, except on a full disk. There no appends can push out a large segment, so lowering
+ * the setting would free nothing. A leader therefore keeps deleting while the log is more than twice its limit.
  *
- * A tiered log uses its local limits, and only below `deletableEnd`. Followers adopt the leader's log start instead, except on a full
- * disk, where they have stopped following.
+ * A tiered log uses its local limits, and deletes only below `deletableEnd`. Its followers adopt the leader's log start
+ * instead, unless a full disk has stopped them from following.
  *
- * The age of a segment is in its files. If reading them takes more than a turn, a *survey* does it in the background, and the next check
- * finds the results in memory.
+ * A segment's age must be read from its files. If that takes more than one time slice, a background scan caches the
+ * ages for the next check.
  */
 export class LogRetention implements RetentionQuery {
   private readonly log: RollableLog
   private readonly deleter: SegmentDeleter
-  /** `retention.bytes` was lowered while the disk was full, to free space. */
+  /** Whether `retention.bytes` was lowered while the disk was full, which is taken as a request to free space. */
   private mustShrink = false
-  /** The base offset of the active segment if an earlier process has written to it, so that its creation time is unknown; else -1. */
+  /**
+   * The base offset of the active segment if it was inherited from an earlier process, or else -1. The creation time of
+   * such a segment is unknown.
+   */
   private readonly recoveredBase: number
   private warnedMs = Number.NEGATIVE_INFINITY
   private correctTimestamp = (timestampMs: number): number => timestampMs
@@ -74,17 +80,17 @@ export class LogRetention implements RetentionQuery {
     return start
   }
 
-  /** Call this before the log gets these settings. */
+  /** Call this before applying new settings to the log. */
   onReconfigure(config: LogConfig): void {
     const { retentionBytes: before } = this.log.config.local ?? this.log.config
     const { retentionBytes: after } = config.local ?? config
-    // A log that was just opened gets its settings for the first time: they were not lowered.
+    // The first configuration of a newly opened log does not count as lowering a limit.
     const isKnown = this.log.config !== DEFAULT_LOG_CONFIG
     const isLowered = isKnown && after >= 0 && (before < 0 || after < before)
     if (isLowered && this.log.deps.space.full) this.mustShrink = true
   }
 
-  /** Returns the log's start afterwards. Throws `IoError`. */
+  /** Applies retention and returns the new log start. Throws `IoError`. */
   apply(
     highWatermark: number,
     nowMs: number,
@@ -123,7 +129,8 @@ export class LogRetention implements RetentionQuery {
       this.deleter.advanceLogStart(first.baseOffset)
       this.logDeletion(reasons)
     }
-    // Replicas roll at different offsets, so a follower's log start is often inside its active segment.
+    // Whether the active segment holds deletable records. That is common on followers, because replicas roll at
+    // different offsets.
     const hasExcess = (): boolean =>
       log.logStart > log.active.baseOffset ||
       (log.segments.length === 1 && this.findDeletable(committed, nowMs, check).length === 1)
@@ -150,12 +157,15 @@ export class LogRetention implements RetentionQuery {
     if (size === 0) return
     const wallMs = this.log.deps.world.clock.wallMs()
     const isRecovered = baseOffset === this.recoveredBase && firstTimestamp >= 0
-    // A clock that was set back must not postpone the roll.
+    // Use the absolute difference, so that a clock that was set back does not postpone the roll.
     const ageMs = Math.abs(wallMs - (isRecovered ? Math.min(createdMs, firstTimestamp) : createdMs))
     if ((ageMs >= rollMs || (ageMs >= minRollMs && hasExcess())) && this.log.isUsable) this.tryRoll(wallMs)
   }
 
-  /** Begins an empty segment after the last one. Returns false if that must wait, as on a full disk; then the last one stays. Throws `IoError`. */
+  /**
+   * Rolls the log to a new, empty segment. Returns false if the roll must wait, for example on a full disk. Throws
+   * `IoError`.
+   */
   private tryRoll(nowMs: number): boolean {
     if (this.log.hasUnsyncedTruncation) return false
     const rejected = tryIo(() => this.log.rollEmpty(nowMs))
@@ -163,7 +173,7 @@ export class LogRetention implements RetentionQuery {
     return rejected === null
   }
 
-  /** The reason for each of the oldest segments that may be deleted, which can include the active one. */
+  /** Returns a reason for each deletable segment, oldest first. This can include the active segment. */
   private findDeletable(below: number, nowMs: number, check: RetentionCheck): Reason[] {
     const { retentionMs, retentionBytes, mustFreeSpace, isTimeSliced, isLocal } = check
     const { log } = this
@@ -188,7 +198,10 @@ export class LogRetention implements RetentionQuery {
     return reasons
   }
 
-  /** The size for `retention.bytes`. With `compactsFirst` no live key is deleted to free space for records that compaction is about to remove. */
+  /**
+   * Returns the log size to compare with `retention.bytes`. With `compactsFirst`, segments awaiting compaction are
+   * excluded, so that live keys are not deleted to make room for obsolete records.
+   */
   private countedBytes(nowMs: number, { mustFreeSpace }: RetentionCheck): number {
     const { log } = this
     const waits = log.config.compactsFirst === true && !mustFreeSpace
@@ -203,7 +216,7 @@ export class LogRetention implements RetentionQuery {
     const age = segment.lastTimestamp !== null || mayRead() ? this.classifyAge(segment, nowMs, retentionMs) : null
     if (age === null || age === 'unread') this.scanAges(segment, nowMs)
     if (age !== 'future') return age === 'expired'
-    // Deleting a local copy loses no record, so one that is dated in the future does not keep it.
+    // Local retention ignores timestamps in the future, because deleting a local copy loses no records.
     if (!isLocal) this.warnOfFuture(segment.readMaxTimestamp(this.log.deps.world.disk), nowMs)
     return isLocal
   }
@@ -212,7 +225,7 @@ export class LogRetention implements RetentionQuery {
     const { config, deps } = this.log
     const { disk } = deps.world
     const isOld = (timeMs: number): boolean => nowMs - this.correctTimestamp(timeMs) > retentionMs
-    // In a segment too small for an index entry the last batches are all batches, so the log file alone gives its age.
+    // A segment too small for an index entry is read in full by `lastTimestamp`, so its index is not needed.
     const isTiny = segment.index.offsets.count === 0 && segment.size <= config.indexIntervalBytes
     const last = isTiny && isOld(segment.modifiedMs) ? this.lastTimestamp(segment) : -1
     if (last === Number.POSITIVE_INFINITY) return 'young'
@@ -220,7 +233,7 @@ export class LogRetention implements RetentionQuery {
     // If the records have no timestamps, use the time of the last write.
     if (!isOld(largest >= 0 ? largest : segment.modifiedMs))
       return this.correctTimestamp(largest) > nowMs && isOld(segment.modifiedMs) ? 'future' : 'young'
-    // The timestamp of a clock that was ahead hides those of later records.
+    // A timestamp from a clock that was ahead hides the timestamps of later records, so the last write must be old too.
     if (largest > nowMs && !isOld(segment.modifiedMs)) return 'young'
     // The index has no checksum, so confirm its timestamp with the log before records are deleted.
     if (!isOld(this.lastTimestamp(segment))) return 'young'
@@ -233,8 +246,9 @@ export class LogRetention implements RetentionQuery {
   }
 
   /**
-   * Infinity if the segment must stay for now. Damage must not end retention: the log is copied again from another replica or, if there is
-   * none, the segment expires once both its index and its last write are old.
+   * Returns the max timestamp of a segment's last batches, or Infinity if the segment must stay for now. Damage must
+   * not stop retention forever: the log is copied again from another replica or, if there is none, the segment expires
+   * once both its index and its last write are old.
    */
   private lastTimestamp(segment: Segment): number {
     const { log } = this
@@ -248,7 +262,10 @@ export class LogRetention implements RetentionQuery {
     }
   }
 
-  /** Finds the ages of the segments from `first` up to an unexpired one, and then requests another check. */
+  /**
+   * Reads segment ages in the background, from `first` up to the first unexpired segment. Then requests another
+   * retention check.
+   */
   private scanAges(first: Segment, nowMs: number): void {
     if (this.isScanning) return
     this.isScanning = true
@@ -293,7 +310,8 @@ export class LogRetention implements RetentionQuery {
 
   private warnOfFuture(timestamp: number, nowMs: number): void {
     const { topic, partition, deps } = this.log
-    // After downtime `nowMs` is behind for a while, and correct timestamps are ahead of it.
+    // Compare with the wall clock, because after downtime `nowMs` lags for a while and correct timestamps are ahead of
+    // it.
     if (timestamp <= deps.world.clock.wallMs() || nowMs - this.warnedMs < WARN_AGAIN_MS) return
     this.warnedMs = nowMs
     const date = new Date(timestamp)

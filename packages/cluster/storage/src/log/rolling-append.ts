@@ -12,8 +12,8 @@ interface Run {
 }
 
 /**
- * Writes an append that does not fit into the active segment. Returns the batches of that segment, and of each new one. These are not part
- * of the log yet, so that a failure leaves it as it was. Throws `IoError`.
+ * Writes an append that does not fit into the active segment, and returns one run of batches per segment. The new
+ * segments are not added to the log yet, so a failure leaves the log unchanged. Throws `IoError`.
  */
 export function writeRuns(
   log: LogState,
@@ -30,7 +30,8 @@ export function writeRuns(
     if (here.batches.length > 0) {
       written = store.activeFile()
       written.appendBlocking(here.batches)
-      // This also keeps the file open, so that the append can be undone when no other file can be opened.
+      // Marking the segment dirty also keeps its file open, so the append can be undone even if file descriptors run
+      // out.
       store.markDirty(active)
     }
     for (const run of fresh) deps.files.getBlocking(run.segment).appendBlocking(run.batches)
@@ -39,7 +40,7 @@ export function writeRuns(
       if (written !== null && written.size > active.size) written.truncateBlocking(active.size)
       for (const { segment } of fresh) store.discard(segment)
     } catch (undoError) {
-      // The file may have unknown bytes at its end now, so nothing may be appended after them.
+      // The undo failed, so the file may end with garbage. Take the directory offline to prevent further appends.
       deps.fail(undoError as IoError)
     }
     throw error

@@ -20,7 +20,7 @@ import { CorruptLogError, readSegment, UnreadableError } from '../segment/segmen
 import type { IndexedPosition } from '../segment/segment-index.ts'
 import type { LogState } from './log-state.ts'
 
-/** How often a search rebuilds an index. If the rebuilt index still contradicts the log, the log is damaged. */
+/** How many times a search may rebuild an index. If the rebuilt index still contradicts the log, the log is damaged. */
 const MAX_REBUILDS = 1
 
 /** The position of a batch that a search found by its header. */
@@ -32,7 +32,7 @@ interface BatchLocation {
   readonly isConfirmed: boolean
 }
 
-/** The batches of a segment that can have the record, in their order. */
+/** The batches of a segment that may contain the wanted record, in log order. */
 interface Candidates {
   readonly unsure: readonly (BatchLocation | null)[]
   readonly found: BatchLocation | null
@@ -42,7 +42,6 @@ interface Candidates {
 interface Query {
   readonly timestamp: number
   readonly done: Done<TimestampHit | null>
-  /** How often an index may still be rebuilt. */
   rebuildsLeft: number
 }
 
@@ -57,9 +56,11 @@ interface SegmentQuery {
 }
 
 /**
- * Finds records by timestamp. The time index gives the start, then batch headers are read until one is late enough, and the records of that
- * batch are searched. Skipped batches are checked (CRC, offset and epoch), because the result asserts that no earlier record is late enough.
- * Damage quarantines the log. If the log is truncated or a segment removed meanwhile, the search restarts.
+ * Finds records by timestamp. The time index gives a starting point. From there it scans batch headers until one
+ * reaches the timestamp, and then searches that batch's records.
+ *
+ * Skipped batches are verified (CRC, offset and epoch), because the result implies that no earlier record matches.
+ * Damage quarantines the log. The search restarts if the log is truncated or a segment is removed.
  */
 export class LogSearch {
   private readonly log: LogState
@@ -77,7 +78,7 @@ export class LogSearch {
     this.defer(() => this.searchLargest(this.unlessClosed(done)))
   }
 
-  /** A closed log may have been searched only in part. */
+  /** Wraps `done` so that the search fails if the log was closed, because the result may be incomplete. */
   private unlessClosed(done: Done<TimestampHit | null>): Done<TimestampHit | null> {
     const { log } = this
     return (error, hit) => {
@@ -99,7 +100,7 @@ export class LogSearch {
         if (isStale()) return this.searchLargest(done)
         if (error !== null || largest < 0) return done(error, null)
         this.search(largest, (failed, hit) => {
-          // The record with that timestamp was deleted, but the index of its segment still has it.
+          // The index's max timestamp belongs to a deleted record. Search again, excluding deleted records.
           if (failed === null && hit === null && !exact) find(true)
           else done(failed, hit)
         })
@@ -131,8 +132,8 @@ export class LogSearch {
   }
 
   /**
-   * Skips the segments after `last` whose index is enough to rule them out, in background turns. `found` gets the next other one, or
-   * null at the end. Begins at the log start if `last` is null or was removed.
+   * Finds the next segment after `last` that its index cannot rule out, and passes it to `found` (null if there is
+   * none). Starts at the log start if `last` is null or was removed. Runs as background work.
    */
   private skip(last: Segment | null, skips: SkipPredicate, found: (segment: Segment | null) => void): void {
     const { segments, logStart, deps, closed } = this.log
@@ -147,7 +148,7 @@ export class LogSearch {
     }
   }
 
-  /** The max timestamp of a segment; null if its batches must be read for that. */
+  /** Returns a segment's max timestamp from its index, or null if its batches must be read to find it. */
   private indexedMax(segment: Segment): number | null {
     if (segment.size === 0) return -1
     const max = !segment.writable || segment.loaded ? segment.readMaxTimestamp(this.log.deps.world.disk) : -1
@@ -167,7 +168,10 @@ export class LogSearch {
     this.walkHeaders(segment, { from: known?.position ?? 0, visit }, (error) => done(error, max))
   }
 
-  /** The max timestamp of the records at and above the log start, which lies in this segment and maybe inside a batch. */
+  /**
+   * Finds the max timestamp in the segment that contains the log start, ignoring deleted records. The log start may be
+   * inside a batch.
+   */
   private visibleMax(segment: Segment, done: Done<number>): void {
     const { logStart } = this.log
     let max = -1
@@ -204,7 +208,10 @@ export class LogSearch {
     this.searchAfter(null, { timestamp, done: respond, rebuildsLeft: MAX_REBUILDS })
   }
 
-  /** Returns a function that returns whether records were removed at either end of the log since, so that a result may be wrong. */
+  /**
+   * Returns a function that tells whether records have since been removed from either end of the log, which may
+   * invalidate a result.
+   */
   private watchTruncation(): () => boolean {
     const { log } = this
     const { generation, logStart } = log
@@ -218,7 +225,7 @@ export class LogSearch {
 
   private searchFrom(segment: Segment, query: Query): void {
     const { size } = segment
-    // Records appended to the segment meanwhile precede those of the next one.
+    // If the segment grew and rolled meanwhile, search it again, because its new records precede the next segment.
     const proceed = (): void =>
       segment.size > size && segment !== this.log.active
         ? this.searchFrom(segment, query)
@@ -252,8 +259,8 @@ export class LogSearch {
   }
 
   /**
-   * Reads batches from `start` on. The index rules out those before `rise`, so a long stretch of them is skipped,
-   * unless it begins with batches whose timestamps an earlier release has left out of the index.
+   * Scans batches from `start`. The index rules out batches before `rise`, so a long stretch of them is skipped. The
+   * exception is a stretch that starts with batches whose timestamps an older release did not index.
    */
   private scan(segmentQuery: SegmentQuery, start: IndexedPosition, rise: IndexedPosition): void {
     const { segment, query, done } = segmentQuery
@@ -267,7 +274,7 @@ export class LogSearch {
     let problem: string | null = null
     const visit: VisitBatch = (bytes, at, position, size) => {
       if (position === start.position) matchesIndex ||= segment.relative(lastOffset(bytes, at)) === start.lastOffset
-      // Only a time index that has lost entries rules out a batch that is late enough.
+      // The index ruled out this batch, so a match means that the time index has lost entries.
       if (position === rise.position && position > 0 && maxTimestamp(bytes, at) >= timestamp) matchesIndex = false
       problem = this.checkHeader(bytes, at, expected)
       if (problem !== null) return false
@@ -297,8 +304,9 @@ export class LogSearch {
   }
 
   /**
-   * Searches the batches that may have the record, then the one that was found. The headers are inconclusive for a batch in which the log
-   * starts, because the matching record may be deleted, and for the last batch before the one that was found, if it has no maximum timestamp.
+   * Searches the uncertain candidates first, then the batch that certainly matches. Two batches can be uncertain: the
+   * one containing the log start, whose matching record may be deleted, and the one just before the match if it has no
+   * max timestamp.
    */
   private searchBatches({ unsure, found }: Candidates, timestamp: number, done: Done<TimestampHit | null>): void {
     const wanted: RecordPredicate = (time, offset) => time >= timestamp && offset >= this.log.logStart
@@ -332,7 +340,10 @@ export class LogSearch {
     })
   }
 
-  /** Returns a function for errors of an operation that begins now. Damage quarantines the log, unless the log changed meanwhile. */
+  /**
+   * Returns an error handler for an operation that starts now. It quarantines the log on damage, unless the log has
+   * changed meanwhile.
+   */
   private checkDamage(segment: Segment): (error: IoError) => IoError {
     const { log } = this
     const { generation } = log
@@ -349,7 +360,8 @@ export class LogSearch {
     done: Done<WalkEnd>,
   ): void {
     const rejected = segment === this.log.active ? tryIo(() => this.log.store.writeBuffered()) : null
-    // During a shortage the file lacks the buffered appends, but the search may end before them.
+    // A resource shortage may keep buffered appends out of the file. Search anyway, because the match may come before
+    // them.
     const to = segment.size - segment.bufferedBytes
     if (rejected !== null && (!isResourceShortage(rejected) || from >= to))
       return done(rejected, { position: from, why: 'stopped', detail: '' })

@@ -9,7 +9,7 @@ import { deleteDelayMs } from './config.ts'
 import type { LogDeps } from './log-deps.ts'
 import { BufferedAppends, type BufferedLog } from './write-buffer.ts'
 
-/** What a store needs of its log. */
+/** The parts of a log that its `SegmentStore` uses. */
 export interface StoredLog {
   readonly dir: string
   readonly deps: LogDeps
@@ -20,11 +20,12 @@ export interface StoredLog {
 }
 
 /**
- * Owns the segments of one log: which there are, what their files still lack, and which of them need a sync. With a journal the file of the
- * active segment may lack recent appends (`WriteBuffer`), so call `writeBuffered` before you read or change that file.
+ * Owns the segments of one log, and tracks their unwritten and unsynced data. With a journal, the active segment's file
+ * may lack recent appends (see `WriteBuffer`), so call `writeBuffered` before reading or changing it.
  *
- * A segment leaves in two steps. It is *detached* (by truncation or compaction) or *dropped* (below the log start), and its files keep their
- * names. Once no crash can need them it is *discarded*: they are renamed, and removed after reads in progress have had time to finish.
+ * A segment is removed in two steps. First it is *detached* (by truncation or compaction) or *dropped* (below the log
+ * start), and its files keep their names. Once crash recovery cannot need them, it is *discarded*: the files are
+ * renamed, and deleted after running reads have had time to finish.
  */
 export class SegmentStore implements BufferedLog {
   readonly #log: StoredLog
@@ -34,7 +35,10 @@ export class SegmentStore implements BufferedLog {
   readonly #dirty = new Set<Segment>()
   #isDirDirty = false
   readonly #dropped = new Set<Segment>()
-  /** Dropped segments that were not synced. Until the new log start is on disk, a power loss can leave a hole there, where startup ends the log. */
+  /**
+   * Segments that were dropped before being synced. Until the new log start is on disk, a power loss can leave a hole
+   * in their place, and startup would cut the log there.
+   */
   readonly #holes = new Set<Segment>()
   #provisionalCount = 0
 
@@ -46,7 +50,7 @@ export class SegmentStore implements BufferedLog {
     this.active.activate()
   }
 
-  /** At least one, by base offset. */
+  /** The log's segments, sorted by base offset. There is at least one. */
   get segments(): readonly Segment[] {
     return this.#segments
   }
@@ -76,14 +80,17 @@ export class SegmentStore implements BufferedLog {
     return this.#dropped
   }
 
-  /** Whether synced records may not survive a power loss. */
+  /** Whether a power loss could leave a hole in the log, so that even synced records after it would be lost. */
   get hasHole(): boolean {
     return this.#holes.size > 0
   }
 
   // Appends.
 
-  /** Writes the buffered appends, and then these batches, to the active segment's file. Throws `IoError`, and then nothing has changed. */
+  /**
+   * Writes the buffered appends and then these batches to the active segment's file. If it throws `IoError`, nothing
+   * has changed.
+   */
   write(batches: readonly Uint8Array[]): void {
     this.activeFile().appendBlocking(this.#buffered.bytes === 0 ? batches : [...this.#buffered.parts, ...batches])
     this.discardBuffered()
@@ -106,7 +113,7 @@ export class SegmentStore implements BufferedLog {
     this.#log.deps.writeBuffer?.add(this, copy.end - copy.at)
   }
 
-  /** Throws `IoError`, and then nothing has changed. */
+  /** Writes the buffered appends to the active segment's file. If it throws `IoError`, nothing has changed. */
   writeBuffered(): void {
     if (this.#buffered.bytes === 0) return
     this.write([])
@@ -122,8 +129,9 @@ export class SegmentStore implements BufferedLog {
   }
 
   /**
-   * The file for an append. If another process has truncated it, the append hides that from readers, so the damage is reported here: in a later
-   * turn, because the owner may close the log. Throws `IoError`.
+   * Returns the active segment's file for an append. If another process has shortened the file, it reports the damage,
+   * which the append would otherwise hide from readers. The report comes in a later turn, because it may close the log.
+   * Throws `IoError`.
    */
   activeFile(): File {
     const { active } = this
@@ -133,7 +141,8 @@ export class SegmentStore implements BufferedLog {
     const written = active.size - active.bufferedBytes
     if (size < written)
       deps.world.timers.after(0, () => this.#log.reportCorruption(new UnreadableError(active.logPath, size, null)))
-    // A failed append that could not be undone leaves a part of its bytes. Its handle refuses further writes, but a new handle does not.
+    // Cut off any bytes left by a failed append. The handle that failed refuses further writes, but a reopened file
+    // would append after them.
     if (file.size > written) file.truncateBlocking(written)
     return file
   }
@@ -160,8 +169,8 @@ export class SegmentStore implements BufferedLog {
   }
 
   /**
-   * Adds the empty segment in which a truncated log continues. The truncation cannot be undone, so if a resource is missing the first write
-   * creates the file. Throws `IoError`.
+   * Adds the empty segment in which a truncated log continues. The truncation cannot be undone, so during a resource
+   * shortage the file is created later, by the first write. Throws `IoError`.
    */
   continueAt(base: number): void {
     const { deps } = this.#log
@@ -187,10 +196,13 @@ export class SegmentStore implements BufferedLog {
     this.flushIndex(segment)
   }
 
-  /** Replaces sealed segments by their compacted one, which `rename` gives the name of the first. Throws `IoError`. */
+  /**
+   * Replaces sealed segments with their compacted segment. `rename` gives its file the name of the first source. Throws
+   * `IoError`.
+   */
   replace(sources: readonly Segment[], fresh: Segment, rename: () => void): void {
     const at = this.#segments.indexOf(sources[0] as Segment)
-    // The files are removed at once, or a pass would need space for the whole log. Reads in progress start again.
+    // Remove the old files without a delay, or a pass would need free space for the whole log. Running reads restart.
     for (const source of sources) this.#log.deps.remover.discard(this.detach(this.#segments.indexOf(source)).paths)
     rename()
     this.#segments.splice(at, 0, fresh)
@@ -207,7 +219,7 @@ export class SegmentStore implements BufferedLog {
     const { world } = this.#log.deps
     try {
       this.writeIndex(segment)
-      // Startup trusts the index of a segment that is synced, so this one must be synced again.
+      // The index files changed, so sync the segment again. Startup trusts the indexes of a synced segment.
       if (segment.index.dirtyFiles.length > 0) this.markDirty(segment)
     } catch (error) {
       if (!(error instanceof IoError)) throw error
@@ -219,8 +231,8 @@ export class SegmentStore implements BufferedLog {
   }
 
   /**
-   * Completes the index files of a segment that startup will trust because it is synced. They lack entries, or have those of truncated records,
-   * if a resource was missing before. Throws `IoError`.
+   * Brings a segment's index files up to date, because startup trusts them once the segment is synced. After a resource
+   * shortage they may lack entries, or have entries for truncated records. Throws `IoError`.
    */
   completeIndex(segment: Segment): void {
     const { index, loaded } = segment
@@ -249,7 +261,7 @@ export class SegmentStore implements BufferedLog {
     this.#log.deps.scheduler.markDirty(this.#log.sync)
   }
 
-  /** A sync of these segments and of the directory begins. Later changes make them dirty again. */
+  /** Marks these segments and the directory clean at the start of their sync. Later changes make them dirty again. */
   beginSync(segments: readonly Segment[]): void {
     this.#isDirDirty = false
     for (const segment of segments) {
@@ -277,7 +289,7 @@ export class SegmentStore implements BufferedLog {
     segment.truncateInMemory(position)
   }
 
-  /** Detaches the segments from number `from` on. Returns those whose files must be discarded later, the last one first. */
+  /** Detaches the segments from index `from` on. Returns those whose files must be discarded later, newest first. */
   detachFrom(from: number): Segment[] {
     assert(this.#buffered.bytes === 0, 'a segment with buffered appends is detached')
     const detached: Segment[] = []
@@ -296,7 +308,8 @@ export class SegmentStore implements BufferedLog {
     onUnlisted()
     for (const segment of dropped) {
       this.#sizeBytes -= segment.size
-      // Startup removes provisional files, whatever the log start is.
+      // A provisional segment need not wait for the new log start to reach the disk, because startup removes its file
+      // anyway.
       if (segment.provisional) this.discard(segment)
       else {
         if (this.#log.deps.journal === null && segment.unsynced) this.#holes.add(segment)
@@ -307,7 +320,7 @@ export class SegmentStore implements BufferedLog {
     return dropped
   }
 
-  /** Discards those of the segments that are still dropped. Throws `IoError`, and may be retried. */
+  /** Discards these dropped segments, skipping any that are already discarded. Throws `IoError`, and may be retried. */
   discardDropped(segments: readonly Segment[]): void {
     for (const segment of segments) {
       if (!this.#dropped.has(segment)) continue
@@ -351,7 +364,7 @@ export class SegmentStore implements BufferedLog {
 
   private renameFiles(segment: Segment): void {
     const { deps, config } = this.#log
-    // No other segment ever gets its name.
+    // A provisional file needs no rename, because its name is never reused.
     if (segment.provisional) deps.remover.removeLater([segment.logPath], 0)
     else deps.remover.discard(segment.paths, deleteDelayMs(config))
   }

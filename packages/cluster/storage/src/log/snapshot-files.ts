@@ -1,17 +1,17 @@
 import { firstIndex } from '@millrace/base'
 import type { SnapshotName } from '../disk/file-names.ts'
 
-/** A gap between old snapshots may be this many times as long as the log after it. */
+/** The distance between two old snapshots may be up to this multiple of the length of the log after them. */
 const GAP_FACTOR = 4
 
 export interface SnapshotFile extends SnapshotName {
-  /** Its size: 0 while that is not known, Infinity if it could not be written. */
+  /** The file size: 0 while it is unknown, or Infinity if the write failed. */
   bytes: number
 }
 
 /** The snapshot files of one log, and which of them are still needed. It does not touch the disk. */
 export class SnapshotFiles {
-  /** By end offset. Of two with the same one, the full snapshot is last. */
+  /** The snapshots, sorted by end offset. At the same offset, the full snapshot comes last. */
   private files: SnapshotFile[] = []
 
   get all(): readonly SnapshotFile[] {
@@ -27,7 +27,7 @@ export class SnapshotFiles {
     this.files.sort((a, b) => a.endOffset - b.endOffset || (b.since ?? -1) - (a.since ?? -1))
   }
 
-  /** It must be the newest. */
+  /** Adds a snapshot, which must be newer than all others. */
   add(file: SnapshotFile): void {
     this.files.push(file)
   }
@@ -40,11 +40,11 @@ export class SnapshotFiles {
     const set = new Set(gone)
     let lowest = Infinity
     for (const { endOffset } of set) lowest = Math.min(lowest, endOffset)
-    // Files are deleted newest first, so few follow them.
+    // Rebuild only the tail of the list. It is short, because files are deleted newest first.
     for (const file of this.files.splice(this.countUpTo(lowest - 1))) if (!set.has(file)) this.files.push(file)
   }
 
-  /** The newest one at or below the offset. */
+  /** Returns the newest snapshot at or below the offset. */
   floor(offset: number): SnapshotFile | undefined {
     return this.files[this.countUpTo(offset) - 1]
   }
@@ -54,7 +54,10 @@ export class SnapshotFiles {
     return firstIndex(files.length, (at) => (files[at] as SnapshotFile).endOffset > offset)
   }
 
-  /** What must be loaded for the state at `last`, in that order: a full snapshot and its increments. It begins with an increment if a file is missing. */
+  /**
+   * Returns the snapshots to load for the state at `last`: a full snapshot followed by its increments. If a file is
+   * missing, the chain starts with an increment.
+   */
   chainOf(last: SnapshotFile): SnapshotFile[] {
     const chain = [last]
     for (let { since } = last; since !== null;) {
@@ -77,11 +80,14 @@ export class SnapshotFiles {
   }
 
   /**
-   * The files that can be deleted, newest first. Those from the last one at or below `stableOffset` on stay, because startup or a truncation may need them.
-   * Of the older ones a few full snapshots stay, with gaps that grow with their age. They replace a damaged one, and a deep truncation reads a few times
-   * as much as it removes. One that ends below `first`, the log start, is useless unless an increment needs it.
+   * Returns the snapshots that can be deleted, newest first.
    *
-   * The work is proportional to `max`, because earlier releases left a snapshot for every segment.
+   * The last snapshot at or below `stableOffset` and all later ones stay, because startup or a truncation may need
+   * them. A few older full snapshots stay too, spaced further apart with age. They are a fallback for damaged files,
+   * and limit a deep truncation to reading a few times as much as it removes. A snapshot below `first`, the log start,
+   * stays only if an increment needs it.
+   *
+   * `max` bounds the work, because older releases left a snapshot for every segment.
    */
   findObsolete(first: number, stableOffset: number, max = Infinity): SnapshotFile[] {
     const { files } = this

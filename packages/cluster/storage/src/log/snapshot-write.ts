@@ -7,15 +7,18 @@ import type { SnapshotFile, SnapshotFiles } from './snapshot-files.ts'
 export interface SnapshotJob {
   readonly file: SnapshotFile
   readonly content: Steps<Uint8Array[]>
-  /** Gets the file once it has its name: before its content is written, if that takes only one turn. */
+  /**
+   * The list to which the file is added once it has its final name. For a snapshot written in one turn, that is before
+   * its content is written.
+   */
   readonly files: SnapshotFiles
-  /** Not called after `cancel`, nor if the log was closed or quarantined meanwhile. */
+  /** Called when the write ends, unless it was cancelled or the log was closed or quarantined. */
   ended(error: IoError | null): void
 }
 
 /**
- * Encodes and writes one snapshot. A small one is done within `start`. A large one takes many turns, in which the log accepts appends, and has a temporary
- * name until it is complete.
+ * Encodes and writes one snapshot. A small snapshot is finished when `start` returns. A large one is written under a
+ * temporary name over many event loop turns, while the log keeps accepting appends.
  */
 export class SnapshotWrite {
   private readonly waiting: (() => void)[] = []
@@ -98,7 +101,8 @@ export class SnapshotWrite {
       this.job.files.add(this.job.file)
     } finally {
       file.close(() => undefined)
-      // The directory of a closed log may belong to another log by now. Startup removes what is left.
+      // Leave the file if the log is closed, because its directory may belong to another log by now. Startup removes
+      // leftovers.
       if (!isNamed && !log.closed) tryIo(() => remover.removeFile(file.path))
     }
   }

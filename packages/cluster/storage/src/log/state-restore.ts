@@ -21,7 +21,7 @@ export interface RestoreDeps {
   remove(gone: readonly SnapshotFile[]): void
 }
 
-/** Gives an observer the state at the end of its log: from the newest snapshot that can be loaded, and the batches after it. */
+/** Rebuilds an observer's state from the newest loadable snapshot and the batches after it. */
 export class StateRestore {
   /** The bytes of the log that were read. */
   replayedBytes = 0
@@ -31,7 +31,7 @@ export class StateRestore {
     this.deps = deps
   }
 
-  /** In the background, for startup. */
+  /** Restores the state asynchronously, at startup. */
   run(done: Done<void>): void {
     const chain = this.chainUpTo(this.preferredEnd())
     let damaged: SnapshotFile | undefined
@@ -51,7 +51,7 @@ export class StateRestore {
     })
   }
 
-  /** Synchronously, for a truncation. Throws `IoError`. */
+  /** Restores the state synchronously, after a truncation. Throws `IoError`. */
   runBlocking(): void {
     for (;;) {
       const chain = this.chainUpTo(Infinity)
@@ -62,8 +62,9 @@ export class StateRestore {
   }
 
   /**
-   * A truncation to the high watermark often follows startup. An observer can undo what it has replayed, but not a snapshot, and a large state takes
-   * long to load again. So its last increments are skipped if that gets below the high watermark.
+   * Returns the highest snapshot offset to load. Startup is often followed by a truncation to the high watermark. The
+   * observer can undo replayed batches but not a snapshot, and reloading a large state is slow. So the last increments
+   * are skipped if that gets below the high watermark.
    */
   private preferredEnd(): number {
     const { files, log } = this.deps
@@ -85,7 +86,10 @@ export class StateRestore {
     return last === undefined || last.endOffset < this.firstOffset ? [] : files.chainOf(last)
   }
 
-  /** Where the loaded snapshots end. Without any it resets the observer for a replay of the whole log. Throws `IoError`. */
+  /**
+   * Returns the offset where the loaded snapshots end and replay starts. Without snapshots, it resets the observer to
+   * replay the whole log. Throws `IoError`.
+   */
   private replayFrom(chain: readonly SnapshotFile[]): number {
     if (chain.length === 0 && !this.loadEarlier()) this.deps.observer.load(null, this.firstOffset)
     return chain.at(-1)?.endOffset ?? this.firstOffset
@@ -140,7 +144,10 @@ export class StateRestore {
     this.deps.remove(files.withDependents(file))
   }
 
-  /** The log was intact when it was recovered, so damage quarantines it. */
+  /**
+   * Replays the batches after the snapshots. The log has already been recovered, so any damage found now quarantines
+   * it.
+   */
   private replay(chain: readonly SnapshotFile[], done: Done<void>): void {
     const { log } = this.deps
     let from = 0
@@ -184,7 +191,10 @@ export class StateRestore {
     return segments.filter(({ size }, at) => size > 0 && (segments[at + 1]?.baseOffset ?? endOffset) > offset)
   }
 
-  /** The position of a batch shortly before the offset. The index has no checksum, so it is 0 unless the log confirms the entry. */
+  /**
+   * Returns the position of a batch shortly before the offset. The index has no checksum, so this falls back to 0
+   * unless the log confirms the entry.
+   */
   private findStartPosition(segment: Segment, offset: number): number {
     let position = 0
     const search = (): void => {
@@ -202,7 +212,10 @@ export class StateRestore {
     return position
   }
 
-  /** Searches the index file itself if it is not in memory, because it can have megabytes. Throws `IoError`. */
+  /**
+   * Finds the index entry before an offset. An index that is not loaded is searched on disk, because it can be
+   * megabytes in size. Throws `IoError`.
+   */
   private entryBefore({ index }: Segment, relativeOffset: number): IndexedPosition | null {
     const { path, entryBytes, fileCount } = index.offsets
     const known = index.lookup(relativeOffset)

@@ -7,13 +7,13 @@ import { AppendSync } from './append-sync.ts'
 import type { LogState } from './log-state.ts'
 
 interface PendingRound {
-  /** It is set while the round syncs this segment and nothing else. */
+  /** The segment being synced, if the round syncs nothing else. */
   readonly onlySegment: Segment | undefined
 }
 
 /**
- * Syncs the files and the directory of one log. A round covers everything that was written before it, or only the segments that get no more
- * appends. Its result is valid only if the log was not truncated meanwhile.
+ * Syncs the files and the directory of one log. A round covers either all earlier writes, or only the sealed segments.
+ * Its result is discarded if the log is truncated meanwhile.
  */
 export class LogSync implements SyncTarget {
   readonly appends: AppendSync
@@ -22,7 +22,9 @@ export class LogSync implements SyncTarget {
   private checkpointTooHigh = false
   /** Increases when files are replaced. The result of a round that began before that is ignored. */
   private fileGeneration = 0
-  /** Rounds that have not succeeded. After a failed one it stays unknown what is on disk. */
+  /**
+   * The rounds that are running or have failed. A failed round stays listed, because the state on disk remains unknown.
+   */
   private pendingRounds: readonly PendingRound[] = []
   private waiting: Done<void>[] = []
 
@@ -32,7 +34,7 @@ export class LogSync implements SyncTarget {
     this.rolledTarget = { beginSync: () => this.beginRolled() }
   }
 
-  /** Whether all files are on disk as they are now, with their names. */
+  /** Whether the contents and names of all files are on disk. */
   get isFullySynced(): boolean {
     const { store, truncation } = this.log
     return store.dirty.size + this.pendingRounds.length === 0 && !store.isDirDirty && truncation.unsynced !== 'restart'
@@ -57,12 +59,15 @@ export class LogSync implements SyncTarget {
     this.syncWithoutJournal()
   }
 
-  /** With a journal, nothing waits for the segments. */
+  /** Requests a sync if there is no journal. With a journal, durability does not wait for segment syncs. */
   syncWithoutJournal(): void {
     if (this.log.deps.journal === null) this.log.deps.scheduler.syncSoon(this)
   }
 
-  /** The high watermark or the log start in the checkpoint is too high. The checkpoint is written again before the next durable report. */
+  /**
+   * Notes that the checkpointed high watermark or log start is too high, so that the checkpoint is rewritten before
+   * anything is reported as durable.
+   */
   markCheckpointTooHigh(): void {
     this.checkpointTooHigh = true
   }
@@ -85,7 +90,10 @@ export class LogSync implements SyncTarget {
     this.syncWithoutJournal()
   }
 
-  /** Without a journal, startup can still find truncated records, or a hole in the place of old segments. Then nothing new is reported as durable. */
+  /**
+   * Whether startup could still find truncated records, or a hole in place of old segments. This happens only without a
+   * journal. While it lasts, nothing new is reported as durable.
+   */
   private get isUncertain(): boolean {
     const { deps, truncation, store } = this.log
     return deps.journal === null && (truncation.isUnfinished || store.hasHole)
@@ -100,7 +108,7 @@ export class LogSync implements SyncTarget {
   beginSync(): SyncWork {
     const { log } = this
     const lower = this.checkpointTooHigh
-    // If the disk is full, a later round writes the rest, and a checkpoint that needs it fails.
+    // Ignore a full disk here. A later round writes the buffered appends, and a checkpoint that needs them fails.
     if (!log.closed) tryIo(() => log.store.writeBuffered())
     const endOffset = log.writtenEnd
     const waiting = this.waiting
@@ -129,7 +137,7 @@ export class LogSync implements SyncTarget {
     }
   }
 
-  /** Syncs only the segments that get no more appends. */
+  /** Starts a round that syncs only the sealed segments. */
   private beginRolled(): SyncWork {
     const { log } = this
     const { active } = log
@@ -185,7 +193,7 @@ export class LogSync implements SyncTarget {
     const ended: Done<void> = (error) => done(segment.removed ? null : error)
     this.openSegment(segment, (openError, file) => {
       if (openError !== null || file === null) return ended(openError)
-      // A failed sync is final, whatever the reason is.
+      // Never retry a failed sync, whatever the error.
       file.sync((error) => {
         if (error !== null || segment.removed) return ended(error)
         this.completeIndex(segment, (incomplete) => {

@@ -3,9 +3,9 @@ import type { Segment } from '../segment/segment.ts'
 
 /** Truncations that are done in memory, and not yet in the files. */
 interface Delayed {
-  /** The lowest of their offsets. */
+  /** The lowest offset among the delayed truncations. */
   readonly offset: number
-  /** Segments that were removed from the log and whose files still have their names, the last one first. */
+  /** The removed segments whose files have not been renamed yet, newest first. */
   readonly detached: readonly Segment[]
 }
 
@@ -31,7 +31,7 @@ export class TruncationState {
   #phase = APPLIED
   /** The largest change that no sync of the files has covered. */
   #unsynced: 'truncation' | 'restart' | null = null
-  /** Truncations that the journal does not have yet. */
+  /** The number of truncations that are not journaled yet. */
   #unjournaled = 0
   #lastGroup: number
   readonly #staleSnapshots = new Set<string>()
@@ -48,12 +48,12 @@ export class TruncationState {
     return this.#phase.kind !== 'applied'
   }
 
-  /** A crash of the process would restore what was truncated, and remove what was appended since. */
+  /** Whether a process crash would restore the truncated records and lose those appended since. */
   get mayBeUndone(): boolean {
     return this.isDelayed || this.#unjournaled > 0
   }
 
-  /** Something that was truncated is still in the files, and startup would find it if it trusted them. */
+  /** Whether truncated data is still in the files, where startup could find it. */
   get isUnfinished(): boolean {
     return this.mayBeUndone || this.#staleSnapshots.size > 0
   }
@@ -62,17 +62,20 @@ export class TruncationState {
     return this.#unsynced
   }
 
-  /** The journal's group with the last truncation or restart of the log, or with its creation. */
+  /** The number of the journal group that holds the log's latest truncation, restart or creation. */
   get lastGroup(): number {
     return this.#lastGroup
   }
 
-  /** The names of producer snapshots of truncated records. A resource was missing to remove them, or they are too many for one turn. */
+  /**
+   * The producer snapshots that cover truncated records and are not removed yet, because of a resource shortage or
+   * because there are too many for one turn.
+   */
   get staleSnapshots(): ReadonlySet<string> {
     return this.#staleSnapshots
   }
 
-  /** Merges the truncation with those that already wait. */
+  /** Records a delayed truncation, merging it with any that are already waiting. */
   delayTruncation(offset: number, detached: readonly Segment[]): void {
     const phase = this.#phase
     this.#phase =
@@ -81,13 +84,13 @@ export class TruncationState {
         : { ...phase, offset: Math.min(phase.offset, offset), detached: [...phase.detached, ...detached] }
   }
 
-  /** The same for a truncation that replaces all segments of a log that started at `formerStart`. */
+  /** Like `delayTruncation`, for a restart that replaces all segments. `formerStart` is the previous log start. */
   delayRestart(offset: number, detached: readonly Segment[], formerStart: number): void {
     this.delayTruncation(offset, detached)
     if (this.#phase.kind === 'truncating') this.#phase = { ...this.#phase, kind: 'restarting', formerStart }
   }
 
-  /** The files of the first `count` detached segments have given up their names. */
+  /** Called when the files of the first `count` detached segments have been renamed for deletion. */
   onDiscarded(count: number): void {
     assert(this.#phase.kind !== 'applied', 'no truncation is delayed')
     this.#phase = { ...this.#phase, detached: this.#phase.detached.slice(count) }
@@ -113,7 +116,7 @@ export class TruncationState {
     if (this.#unsynced !== 'restart') this.#unsynced = change
   }
 
-  /** While a restart is delayed, a crash restores the old files, however often the new ones are synced. */
+  /** Called after a sync. A delayed restart still counts as unsynced, because a crash would restore the old files. */
   onSynced(): void {
     if (this.#unsynced !== 'restart' || !this.isDelayed) this.#unsynced = null
   }

@@ -36,7 +36,10 @@ export class LogTruncator {
     this.deleter = deps.deleter
   }
 
-  /** If the offset is inside a gap, returns the part below it. The caller appends that, so that the log ends exactly at the offset. */
+  /**
+   * Truncates the log. If the offset is inside a gap batch, returns the part of the gap below it. The caller appends
+   * that part, so that the log ends exactly at the offset.
+   */
   truncate(offset: number): Uint8Array | null {
     if (offset < this.log.logStart) this.truncateFullyAt(offset)
     else if (offset >= this.log.endOffset) this.removeEmptyEpoch()
@@ -44,14 +47,17 @@ export class LogTruncator {
     return null
   }
 
-  /** No record is removed, but an epoch without records is: the next append may have an earlier epoch. */
+  /**
+   * Handles a truncation that removes no records. An empty last epoch is still removed, because the next append may
+   * have an earlier epoch.
+   */
   private removeEmptyEpoch(): void {
     const { log } = this
     log.offsets.nextGeneration()
     log.epochs.truncateFromEnd(log.endOffset)
     this.sync.truncated()
-    // The journal reports the new generation after this entry, which changes nothing. With a `truncate` entry a replay would remove the records
-    // that only the segments have.
+    // Write a no-op entry, so that the journal reports the new generation as durable. A `truncate` entry would make a
+    // replay remove records that are only in the segments.
     this.writeJournal({ op: 'trim', from: log.logStart })
   }
 
@@ -69,7 +75,7 @@ export class LogTruncator {
       this.truncateFullyAt(log.logStart)
       return null
     }
-    // From here on the truncation cannot fail for lack of a resource. Before, such an error leaves the log as it was.
+    // From here on, a resource shortage cannot fail the truncation. Up to here, it fails and leaves the log unchanged.
     store.discardBuffered()
     if (!mustDelay) last.activate()
     offsets.nextGeneration()
@@ -107,8 +113,8 @@ export class LogTruncator {
   }
 
   /**
-   * Names the empty log's file after the next batch, which begins below the log start: the records before the log start were deleted. The
-   * log start and the generation stay as they are, because no record is removed.
+   * Renames an empty log's segment to `base`, for a next batch that begins below the log start. The log start and the
+   * generation do not change, because no record is removed.
    */
   beginAtBatch(base: number): void {
     const { log } = this
@@ -121,9 +127,11 @@ export class LogTruncator {
   }
 
   /**
-   * Whether a recovery point on disk may be above the offset. Then the files must stay until the journal has the truncation, which lowers
-   * the recovery point at the next startup. The same holds at the recovery point itself: startup assumes that a log ending there is unchanged. No
-   * recovery point covers provisional segments. The end of a large append is treated as a recovery point.
+   * Whether a truncation must reach the journal before it changes the files. That is the case if a recovery point on
+   * disk may be above the offset, because only the journal entry lowers it. It is also the case at the recovery point
+   * itself, because startup assumes that a log ending there is unchanged.
+   *
+   * The end of a large append counts as a recovery point. Provisional segments are never covered by one.
    */
   private mustWaitForJournal(last: Segment, offset: number): boolean {
     if (last.provisional) return false
@@ -131,7 +139,10 @@ export class LogTruncator {
     return truncation.isDelayed || (deps.journal !== null && offset <= offsets.minRecoveredEnd)
   }
 
-  /** Truncates the files at once. Returns false after a shortage; then the rest can be delayed, which retries it. Throws `IoError`. */
+  /**
+   * Truncates the files now. Returns false after a resource shortage, so that the caller can finish it as a delayed
+   * truncation. Throws `IoError`.
+   */
   private truncateFiles(last: Segment, position: number): boolean {
     const rejected = tryIo(() => this.log.store.truncateFiles(last, position))
     if (rejected !== null && !this.log.deps.isResourceExhausted(rejected)) throw rejected
@@ -158,7 +169,10 @@ export class LogTruncator {
     })
   }
 
-  /** Takes the log directory offline when a step fails: a change that is half done leaves no valid log. */
+  /**
+   * Runs a change, and takes the log directory offline if it fails, because a half-applied change leaves the log
+   * invalid.
+   */
   private runOrGoOffline<T>(change: () => T): T {
     try {
       return change()
@@ -181,7 +195,7 @@ export class LogTruncator {
     const { journal } = log.deps
     const written = log.truncation.isDelayed ? this.afterJournal() : null
     if (journal === null) return written?.(null)
-    // A new log start alone removes nothing that a replay could restore.
+    // A `trim` entry need not be tracked as a truncation, because it removes nothing that a replay could restore.
     if (change.op === 'trim') return journal.addChange(log, change, written)
     log.truncation.onQueued()
     journal.addChange(log, change, (error) => {
@@ -191,7 +205,7 @@ export class LogTruncator {
     })
   }
 
-  /** Returns the callback for the journal entry that is written next. The callback of the last entry truncates the files. */
+  /** Returns the callback for the next journal entry. Only the callback of the latest entry truncates the files. */
   private afterJournal(): Done<void> {
     const sequence = ++this.lastSequence
     return (error) => {
@@ -218,10 +232,11 @@ export class LogTruncator {
     this.discardDetached(phase.detached.slice(0, LIMITS.removedSegments))
     if (phase.detached.length > LIMITS.removedSegments)
       return deps.background.enqueue(() => this.tryApplyToFiles(sequence))
-    // The files of dropped segments keep their names for a while, and a clean shutdown may leave them.
+    // Truncate dropped segments too: their files keep their names for a while, and may even survive a clean shutdown.
     for (const segment of [...store.dropped, ...store.segments]) if (segment.hasDelayedTruncation) this.shorten(segment)
     for (const segment of store.segments) if (segment.provisional) this.publish(segment)
-    // A checkpoint that was written meanwhile has the former start, and no journal corrects it.
+    // A checkpoint written during the delay has the old log start. Without a journal to override it, it must be
+    // rewritten.
     if (deps.journal === null && this.log.logStartForCheckpoint > offsets.start) this.sync.markCheckpointTooHigh()
     truncation.onApplied()
     offsets.onTruncationApplied(phase.offset)
@@ -256,7 +271,7 @@ export class LogTruncator {
 
   private publish(segment: Segment): void {
     const { deps } = this.log
-    // A shortage may have prevented the creation of the file.
+    // Make sure that the file exists, because a resource shortage may have prevented its creation.
     deps.files.getBlocking(segment)
     deps.space.withReserve(() => deps.world.disk.renameBlocking(segment.logPath, segment.path))
     segment.markPublished()

@@ -4,16 +4,16 @@ import type { Chunk, Slab, TailCache } from '../segment/tail-cache.ts'
 
 /** A log whose segment file lacks recent appends. */
 export interface BufferedLog {
-  /** Throws `IoError`; nothing has changed then. */
+  /** Writes the buffered appends to the segment file. If it throws `IoError`, nothing has changed. */
   writeBuffered(): void
 }
 
 /**
- * Delays the writes of appends to their segment files, and so combines them: many batches in one write cost a third of the CPU time
- * that they cost in single writes. After a crash the journal has these appends.
+ * Buffers appends so that they reach their segment files in fewer, larger writes, which takes a third of the CPU time.
+ * After a crash, the journal restores buffered appends.
  */
 export class WriteBuffer {
-  /** The max bytes that one log may delay. */
+  /** The maximum number of bytes that one log may buffer. */
   readonly bytesPerLog: number
   private readonly tails: TailCache
   private readonly world: World
@@ -34,11 +34,11 @@ export class WriteBuffer {
     this.whenResponsive = options.whenResponsive
   }
 
-  /** Call this when a log delays another append. */
+  /** Call this when a log buffers another append. */
   add(log: BufferedLog, bytes: number): void {
     this.bytes += bytes
     this.logs.add(log)
-    // Appends of an idle log pin memory of the tail cache that busy logs need.
+    // Also write if the tail cache is over its limit: the buffered appends of idle logs pin memory that busy logs need.
     if (this.bytes > LIMITS.delayedBytes || this.tails.isOverLimit) this.writeBuffered()
     else this.scheduleWrite()
   }
@@ -62,7 +62,7 @@ export class WriteBuffer {
     return rejected
   }
 
-  /** Stops. The remaining appends are not written automatically. */
+  /** Stops automatic writes, leaving any remaining appends in the buffer. */
   end(): void {
     this.ended = true
     this.timer?.cancel()
@@ -85,9 +85,9 @@ export interface WriteBufferOptions {
   readonly tails: TailCache
   /** Runs work in the background; see `DiskWatchdog`. */
   readonly whenResponsive: (work: () => void) => void
-  /** A write in the background failed. */
+  /** Called when a background write fails. */
   readonly failed: (error: IoError) => void
-  /** Whether it may succeed later; see `LogDeps`. */
+  /** Whether an error is a resource shortage, so that a retry may succeed. See `LogDeps`. */
   readonly isResourceExhausted: (error: IoError) => boolean
 }
 
@@ -99,7 +99,7 @@ interface Region {
 
 /** The buffered appends of one log: their positions in the tail cache, in order. */
 export class BufferedAppends {
-  /** The offset of the first of them. */
+  /** The offset of the first buffered record. */
   from = -1
   bytes = 0
   private regions: Region[] = []

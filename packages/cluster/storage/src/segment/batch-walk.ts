@@ -52,7 +52,7 @@ export function headerProblem(bytes: Uint8Array, at: number, remaining: number):
   return null
 }
 
-/** Reads the batches of a file in the background. Its memory is limited, whatever sizes the headers have. */
+/** Reads the batches of a file asynchronously. Memory use is bounded, whatever sizes the batch headers claim. */
 export function walkBatches(disk: Disk, request: WalkRequest, done: Done<WalkEnd>): void {
   disk.open(request.path, 'read', (error, file) => {
     if (error !== null) return done(error, NO_RESULT)
@@ -67,7 +67,7 @@ class BatchWalk {
   private readonly request: WalkRequest
   private readonly done: Done<WalkEnd>
   private readonly buffer: Uint8Array
-  /** The position of the buffer's first byte, and how many bytes it holds. */
+  /** The file position of the buffer's first byte. */
   private position: number
   private filled = 0
 

@@ -23,7 +23,7 @@ const UNFINISHED = [PROVISIONAL_SUFFIX, CLEANED_SUFFIX, '.tmp']
 
 /** The contents of a partition directory. */
 export interface DirListing {
-  /** By base offset. */
+  /** The segments, sorted by base offset. */
   readonly segments: readonly SegmentFiles[]
   readonly snapshots: readonly SnapshotName[]
   /** Names of deleted files that an earlier process left. */
@@ -34,9 +34,9 @@ export interface DirListing {
   readonly swaps: readonly number[]
   /** An earlier process found damage in the log. */
   readonly quarantined: boolean
-  /** The file with what the journal had of the quarantined log; null if there is none. */
+  /** The file of batches rescued from the journal for a quarantined log, or null if there is none. */
   readonly rescued: RescuedFile | null
-  /** The file with the topic id exists. */
+  /** Whether `partition.metadata`, which holds the topic ID, exists. */
   readonly hasMetadata: boolean
   readonly hasPurgeMark: boolean
   readonly hasEarlierProducers: boolean
@@ -49,7 +49,7 @@ export function readListing(dir: string, entries: readonly DirEntry[]): DirListi
   return runSteps(readListingInSteps(dir, entries))
 }
 
-/** The same in steps, because a directory can have hundreds of thousands of files. */
+/** Like `readListing`, but in small steps, because a directory can have hundreds of thousands of files. */
 export function* readListingInSteps(dir: string, entries: readonly DirEntry[]): Steps<DirListing> {
   const files = new Map<string, DirEntry>()
   const foreign: string[] = []
@@ -63,7 +63,7 @@ export function* readListingInSteps(dir: string, entries: readonly DirEntry[]): 
   const [snapshots, swaps]: [SnapshotName[], number[]] = [[], []]
   const [leftovers, provisional]: [string[], string[]] = [[], []]
   for (const { name, size, modifiedMs } of files.values()) {
-    // Every name is that of a log file. Its last suffix selects the one parser that can match.
+    // Only the log's own files get here, so the last suffix is enough to choose the parser.
     const stem = name.slice(0, name.lastIndexOf('.') + 1)
     const suffix = name.slice(stem.length)
     const baseOffset = suffix === 'log' ? parseSegmentName(name) : null
@@ -78,14 +78,14 @@ export function* readListingInSteps(dir: string, entries: readonly DirEntry[]): 
     } else if (snapshot !== null) snapshots.push(snapshot)
     else if (swap !== null) swaps.push(swap)
     else if (suffix === 'index' || suffix === 'timeindex') {
-      // A power loss may remove the name of a segment's log file and keep those of its indexes.
+      // Discard an index without a log file. A power loss can drop a log file's name and keep those of its indexes.
       if (!files.has(`${stem}log`) && /^\d+\.$/.test(stem)) provisional.push(name)
     } else if (name.endsWith(DELETED_SUFFIX)) leftovers.push(name)
     else if (UNFINISHED.some((unfinished) => name.endsWith(unfinished))) provisional.push(name)
     yield
   }
   segments.sort((a, b) => a.baseOffset - b.baseOffset)
-  // Only a repair restores rescued records, so the log must not be used without one.
+  // A log with rescued records stays quarantined, because only a repair restores them.
   const quarantined = files.has(QUARANTINED) || rescued !== null
   const marks = { quarantined, hasMetadata: files.has(PARTITION_METADATA), hasPurgeMark: files.has(PURGE_MARK) }
   const hasEarlierProducers = files.has(EARLIER_PRODUCERS)

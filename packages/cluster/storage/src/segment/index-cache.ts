@@ -7,14 +7,14 @@ import { SegmentIndex } from './segment-index.ts'
 import { type Segment, walkSegment } from './segment.ts'
 import { CorruptLogError } from './segment-file.ts'
 
-/** The max restarts of a load because the index changed meanwhile. */
+/** How many times a load may restart because the index changed under it. */
 const MAX_ATTEMPTS = 8
 
 /** Loads the indexes of segments for reads, rebuilds damaged ones, and limits their memory. */
 export class IndexCache {
   private readonly disk: Disk
   private readonly limitBytes: number
-  /** Least recently used first, with the size of each. */
+  /** The segments with loaded indexes, and their sizes, least recently used first. */
   private readonly loaded = new Map<Segment, number>()
   private readonly loading = new Map<Segment, Done<void>[]>()
   private readonly rebuildQueue = new Map<Segment, { readonly intervalBytes: number; readonly done: Done<void> }>()
@@ -24,7 +24,8 @@ export class IndexCache {
   constructor(disk: Disk, limitBytes: number) {
     this.disk = disk
     this.limitBytes = limitBytes
-    // The newest indexes stay whatever their size, and a truncation may load larger ones for a segment that is counted already.
+    // Allow a few buffers over the limit. The newest indexes are kept whatever their size, and a truncation may load
+    // larger ones for a segment that is already counted.
     trackRetained('the index cache', () => {
       const tables = [...this.loaded.keys()].flatMap(({ index }) => [index.offsets.loaded, index.times.loaded])
       return { views: tables.flatMap((table) => (table ? [table.content] : [])), limitBytes, spareBuffers: 8 }
@@ -55,7 +56,10 @@ export class IndexCache {
     this.coalesce(segment, done, (ended) => this.rebuildNow(segment, intervalBytes, MAX_ATTEMPTS, ended))
   }
 
-  /** Rebuilds the indexes of many segments in the background, one after another. `done` is not called for a segment that is removed before its turn. */
+  /**
+   * Queues a segment for an index rebuild. Rebuilds run in the background, one at a time. `done` is not called if the
+   * segment is removed while queued.
+   */
   rebuildLater(segment: Segment, intervalBytes: number, done: Done<void>): void {
     if (this.rebuildQueue.has(segment)) return
     this.rebuildQueue.set(segment, { intervalBytes, done })
@@ -178,7 +182,8 @@ export class IndexCache {
   }
 
   private admit(segment: Segment): void {
-    // The segment was removed while its index was read. Callers waiting for the index still get it, and it is freed with the segment.
+    // Do not cache the index of a segment that was removed during the read. Waiting callers still get it, and it is
+    // freed with the segment.
     if (segment.removed) return
     this.usedBytes -= this.loaded.get(segment) ?? 0
     this.loaded.delete(segment)

@@ -9,17 +9,20 @@ import { IndexTable } from './index-table.ts'
 export class IndexFile {
   readonly path: string
   readonly entryBytes: number
-  /** Entries in the file. */
+  /** The number of entries in the file. */
   fileCount: number
-  /** The entries of the file while they are in memory; null when they must be read first. */
+  /** The file's entries, or null if they are not loaded. */
   loaded: IndexTable | null
   tail: IndexTable
-  /** The file has changed since a sync of it began. */
+  /** Whether the file has changed since its last sync began. */
   dirty = false
   private exists: boolean
   /** The file may have more bytes than the valid entries. */
   private untrimmed: boolean
-  /** A failed write left the file with an invalid size. It must be written again, even if the entries of that write are truncated. */
+  /**
+   * Whether a failed write left the file with an invalid size. It must then be rewritten, even if the entries of that
+   * write are truncated later.
+   */
   private torn = false
 
   /** `bytes` is the size of the file, or null if it is missing. A missing file, or one of an invalid size, is rebuilt from the log. */
@@ -57,7 +60,10 @@ export class IndexFile {
     return this.exists && !this.untrimmed && !this.torn ? this.fileCount * this.entryBytes : null
   }
 
-  /** The number of leading entries whose key at `at` is at most `key`; null if the file must be loaded first. */
+  /**
+   * Counts the leading entries whose key (at byte `at` of each entry) is at most `key`. Returns null if the file must
+   * be loaded first.
+   */
   countUpTo(key: number, at: number, wide = false): number | null {
     const { tail } = this
     if (tail.count > 0 && (wide ? tail.int64(0, at) : tail.int32(0, at)) <= key)
@@ -94,7 +100,10 @@ export class IndexFile {
     this.dirty = false
   }
 
-  /** Writes the entries in memory to the file. Returns whether that created it. Throws `IoError`, and then nothing has changed. */
+  /**
+   * Writes the in-memory entries to the file, and returns whether the file was created. If it throws `IoError`, nothing
+   * has changed.
+   */
   flush(disk: Disk): boolean {
     if (!this.isOutdated) return false
     const created = !this.exists
@@ -117,7 +126,10 @@ export class IndexFile {
     return created
   }
 
-  /** If that fails, the file gets a size that is invalid: the next reader must not treat it as complete. */
+  /**
+   * Appends the in-memory entries. On failure it gives the file an invalid size, so that the next reader does not take
+   * it for complete.
+   */
   private append(file: File, bytes: number): void {
     try {
       file.appendBlocking([this.tail.content])
@@ -128,7 +140,7 @@ export class IndexFile {
     }
   }
 
-  /** Keeps the first `count` entries. The file has the others until `trim`. */
+  /** Keeps only the first `count` entries. The rest stay in the file until `trim` is called. */
   truncateToEntries(count: number): void {
     this.tail.truncate(Math.max(0, count - this.fileCount))
     if (count >= this.fileCount) return
@@ -182,7 +194,7 @@ export class IndexFile {
     this.tail = new IndexTable(this.entryBytes)
   }
 
-  /** Replaces the entries in the file by rebuilt ones. Those in memory stay after them. */
+  /** Replaces the file's entries with rebuilt ones. The newer in-memory entries are kept. */
   adopt(rebuilt: IndexTable): void {
     const tail = this.tail.content
     const joined = new Uint8Array(rebuilt.content.length + tail.length)
@@ -192,7 +204,7 @@ export class IndexFile {
     this.tail = new IndexTable(this.entryBytes, joined)
   }
 
-  /** Call this after the file was replaced by one with all entries in memory. */
+  /** Call this after the file was replaced by one that contains all in-memory entries. */
   published(): void {
     this.exists = true
     this.untrimmed = false
@@ -209,7 +221,8 @@ export function withFile<T>(disk: Disk, path: string, how: 'read' | 'append' | '
   try {
     return use(file)
   } finally {
-    // Thousands of such uses can follow each other, faster than the thread pool closes files.
+    // Close synchronously where possible, because thousands of calls in a row can open files faster than the thread
+    // pool closes them.
     if ((how === 'read' || file.size === 0) && file.closeBlocking !== undefined) file.closeBlocking()
     else file.close(() => undefined)
   }

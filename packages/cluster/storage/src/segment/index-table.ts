@@ -1,10 +1,10 @@
 import { readInt32, readInt64, writeInt32, writeInt64 } from '@millrace/records'
 
 const FIRST_CAPACITY = 16
-/** Shared, because each segment has several empty tables. */
+/** One buffer shared by all empty tables, because each segment has several. */
 const NO_BYTES = new Uint8Array(0)
 
-/** Entries of one size in the format of Kafka's index files. */
+/** A table of fixed-size entries, in the format of Kafka's index files. */
 export class IndexTable {
   readonly entryBytes: number
   count = 0
@@ -16,7 +16,7 @@ export class IndexTable {
     this.count = Math.floor(bytes.length / entryBytes)
   }
 
-  /** The entries in the file's format; a view. */
+  /** A view of the entries in their on-disk format. */
   get content(): Uint8Array {
     return this.bytes.subarray(0, this.count * this.entryBytes)
   }
@@ -44,7 +44,7 @@ export class IndexTable {
     return { bytes: this.bytes, at }
   }
 
-  /** The number of leading entries whose key, read at `at`, is at most `key`. Keys must increase. */
+  /** Counts the leading entries whose key (at byte `at` of each entry) is at most `key`. Keys must be increasing. */
   countUpTo(key: number, at: number, isInt64 = false): number {
     let low = 0
     let high = this.count

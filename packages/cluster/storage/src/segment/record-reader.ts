@@ -21,9 +21,9 @@ import type { Throttler } from '../disk/throttler.ts'
 import { headerProblem } from './batch-walk.ts'
 import { isLostFile, CorruptLogError, readSegment, UnreadableError } from './segment-file.ts'
 
-/** Number of records between two checks of the time. */
+/** The number of records to process between two checks of the time slice. */
 const RECORDS_PER_STEP = 128
-/** The limit for decompressed batches. A larger batch is kept as it is. */
+/** The maximum decompressed size of a batch. Larger batches are kept unchanged. */
 const INFLATE_LIMIT_BYTES = 64 * 1024 * 1024
 
 /** The work on the records of one batch, which can be done in parts. */
@@ -32,19 +32,19 @@ export interface BatchWork {
   advance(records: number): boolean
 }
 
-/** Visits the batches of a log. The bytes of a batch are valid until the next one. */
+/** Visits the batches of a log. A batch's bytes are valid only until the next batch is visited. */
 export interface BatchVisitor {
   /** The visitor needs no more batches. */
   readonly full: boolean
-  /** Returns whether the records are needed. If not, the batch is finished. */
+  /** Visits a batch header, and returns whether `records` should be called for this batch. */
   header(batch: Uint8Array): boolean
-  /** `section` has the decompressed records; null if they cannot be decompressed. */
+  /** Visits a batch's records. `section` holds them decompressed, or is null if they cannot be decompressed. */
   records(batch: Uint8Array, section: Uint8Array | null): BatchWork
 }
 
 export interface ReadRequest {
   readonly world: World
-  /** The view of the disk that is read. The default is the world's. */
+  /** The disk view to read from. Defaults to `world.disk`. */
   readonly disk?: Disk
   readonly throttler: Throttler
   readonly path: string
@@ -75,7 +75,10 @@ export function cancelledError(path: string): IoError {
   return new IoError('ECLOSED', path, 'the compaction was cancelled')
 }
 
-/** Null if the result is large, or if anything fails: then another thread determines the cause. */
+/**
+ * Decompresses a small batch on this thread. Returns null if the result is too large or decompression fails, and the
+ * caller then retries on another thread.
+ */
 function inflateSmall(compression: Codec, section: Uint8Array): Uint8Array | null {
   if (section.length > LIMITS.backgroundInflateBytes) return null
   try {
@@ -91,7 +94,7 @@ class BatchReader {
   private readonly file: File
   private readonly done: Done<void>
   private buffer: Uint8Array
-  /** The file position of the buffer, the number of bytes in it, and the position of the next batch in it. */
+  /** The file position of the buffer's first byte. */
   private position = 0
   private filled = 0
   private at = 0
@@ -124,7 +127,10 @@ class BatchReader {
     }
   }
 
-  /** The size of the next batch in the buffer. If the buffer lacks a part of it, the negative number of bytes to read. */
+  /**
+   * Returns the size of the next batch. If the buffer holds only part of it, returns the number of bytes to read,
+   * negated.
+   */
   private nextBatchSize(): number {
     const remaining = this.request.size - this.position - this.at
     const buffered = this.filled - this.at
@@ -142,7 +148,8 @@ class BatchReader {
     this.at = 0
     this.filled = 0
     if (bytes > this.buffer.length) this.buffer = new Uint8Array(bytes)
-    // The beginning of the next batch is kept, or up to half of a segment with large batches would be read twice.
+    // Keep the part of the next batch that is already read. Otherwise large batches could cause up to half of a segment
+    // to be read twice.
     this.buffer.set(begun)
     readSegment(this.file, this.position + begun.length, this.buffer.subarray(begun.length, bytes), (error) => {
       if (error !== null) return this.done(error)
@@ -152,7 +159,7 @@ class BatchReader {
     })
   }
 
-  /** Handles the records of a batch. Returns false if it continues later, or has stopped. */
+  /** Visits the records of a batch. Returns false if the work continues asynchronously or the scan has stopped. */
   private visitRecords(batch: Uint8Array): boolean {
     const { visitor, world } = this.request
     const compression = codec(batch, 0)
@@ -162,7 +169,7 @@ class BatchReader {
     const small = inflateSmall(compression, section)
     if (small !== null) return this.work(visitor.records(batch, small))
     world.compute.inflate(compression, section, INFLATE_LIMIT_BYTES, (error, inflated) => {
-      // Running out of memory does not make the batch invalid. If it were treated so, its keys would never be indexed.
+      // Fail on a lack of memory. Treating the batch as invalid would leave its keys out of compaction for good.
       if (error !== null && isResourceShortage(error)) this.done(error)
       else this.resume(visitor.records(batch, error === null ? inflated : null))
     })

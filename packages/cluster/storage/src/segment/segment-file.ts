@@ -7,7 +7,7 @@ export class CorruptLogError extends IoError {
   }
 }
 
-/** A part of a segment failed to read twice: the disk fails, or the file is shorter than it was, or is gone. */
+/** Reading part of a segment failed twice, because the disk is failing or the file is truncated or missing. */
 export class UnreadableError extends CorruptLogError {
   /** `cause` is null for a file that ends too early. */
   constructor(path: string, at: number, cause: IoError | null) {
@@ -38,7 +38,10 @@ export function readSegmentBlocking(file: File, at: number, into: Uint8Array): n
     }
 }
 
-/** Whether the opening of a segment's file has failed because of the file. The second time it is {@link UnreadableError}. */
+/**
+ * Whether an open failed because the segment file itself is missing or damaged. A second such failure becomes an
+ * {@link UnreadableError}.
+ */
 export function isLostFile(error: IoError | null): boolean {
   return error !== null && !(error instanceof CorruptLogError) && (error.code === 'EIO' || error.code === 'ENOENT')
 }

@@ -11,16 +11,19 @@ import {
   TIME_ENTRY_BYTES,
 } from './index-table.ts'
 
-/** An index with fewer entries is never full. With the smallest `segment.index.bytes` every append would roll the log otherwise. */
+/**
+ * An index with fewer entries than this never counts as full. Otherwise the smallest `segment.index.bytes` would roll
+ * the log on every append.
+ */
 const MIN_ENTRIES = 8
 
-/** No release has synced a segment with more of its index entries only in memory. */
+/** The most index entries that can be missing from the files of a synced segment. This holds for every release. */
 const MAX_UNWRITTEN_ENTRIES = 1024
 
 /** The start of a search: the batch at `position` ends with `lastOffset`, which is -1 for the beginning of the segment. */
 export interface IndexedPosition {
   readonly position: number
-  /** Relative to the segment's base. */
+  /** The batch's last offset, relative to the segment's base offset. */
   readonly lastOffset: number
 }
 
@@ -41,13 +44,16 @@ export interface IndexedBatch {
 export class SegmentIndex {
   readonly offsets: IndexFile
   readonly times: IndexFile
-  /** The max timestamp of the segment; -1 for none. Known once the segment is awake. */
+  /** The max timestamp of the segment, or -1 for none. It is valid once the segment is loaded. */
   maxTimestamp = -1
-  /** The last offset of the first batch that has it, relative to the base. */
+  /** The last offset of the first batch with the max timestamp, relative to the base offset. */
   offsetOfMax = 0
   /** Increases when entries move between memory and files. Results of earlier reads of the files are then invalid. */
   version = 0
-  /** The last write reached only the offset index. Startup would read on from its last entry, and miss the timestamps before it. */
+  /**
+   * Whether the last write updated the offset index but not the time index. Startup would then resume at the last
+   * offset entry, and miss earlier timestamps.
+   */
   isTimeIndexBehind = false
   private bytesSince = 0
   private lastTime = -1
@@ -63,7 +69,7 @@ export class SegmentIndex {
     return this.offsets.tail.count >= LIMITS.indexSpillEntries
   }
 
-  /** Whether the files are so far behind a segment of this size that a sync must write them. */
+  /** Whether the index files lag so far behind a segment of this size that the next sync must write them. */
   lags(size: number): boolean {
     const { tail } = this.offsets
     return this.needsFlush || (tail.count > 0 && size - tail.int32(0, 4) > LIMITS.unindexedBytes)
@@ -121,16 +127,22 @@ export class SegmentIndex {
     return count === null ? null : this.entry(count - 1)
   }
 
-  /** The position of the last indexed batch that begins at or before `position`; -1 unless it is in memory, and the index continues after it. */
+  /**
+   * Returns the position of the last indexed batch that starts at or before `position`. Returns -1 if that entry is not
+   * in memory, or is the last in the index.
+   */
   startBefore(position: number): number {
     const count = this.offsets.countUpTo(position, 4)
     return count === null || count === this.offsets.count ? -1 : this.entry(count - 1).position
   }
 
   /**
-   * The last indexed batch that ends at or below the offset and is covered by both indexes. After a crash either file may lack its last
-   * entries, but a time entry that exists proves that those before it exist, too. Where timestamps do not rise there are no time
-   * entries, but all except the last entries below the recovery point were synced with it. Both files must be loaded.
+   * Returns the last indexed batch that ends at or below the offset and is covered by both indexes. Both files must be
+   * loaded.
+   *
+   * After a crash, either file may lack its last entries, but a surviving time entry proves that the earlier ones
+   * survived too. Where timestamps do not rise, there are no time entries. It then relies on all but the last
+   * `MAX_UNWRITTEN_ENTRIES` below the recovery point being synced.
    */
   lookupAfterCrash(relativeOffset: number): IndexedPosition {
     const { times, offsets } = this
@@ -145,7 +157,8 @@ export class SegmentIndex {
   }
 
   /**
-   * All records up to this relative offset are older than `timestamp`. -1 if the index has no such entry, null if it must be loaded first.
+   * Returns a relative offset up to which all records are older than `timestamp`. Returns -1 if there is no such entry,
+   * and null if the index must be loaded first.
    */
   offsetBeforeTime(timestamp: number): number | null {
     const count = this.times.countUpTo(timestamp - 1, 0, true)
@@ -154,8 +167,8 @@ export class SegmentIndex {
   }
 
   /**
-   * The last indexed batch before the max timestamp reaches `timestamp`. It is far after `offsetBeforeTime` if that
-   * maximum has not risen for long. Returns null if the index must be loaded first.
+   * Returns the last indexed batch before the running max timestamp reaches `timestamp`. This can be far beyond
+   * `offsetBeforeTime` if the maximum stayed flat for long. Returns null if the index must be loaded first.
    */
   lookupBeforeRise(timestamp: number): IndexedPosition | null {
     const { times } = this
@@ -165,14 +178,18 @@ export class SegmentIndex {
     return this.lookup(older === times.count ? Infinity : times.int32(older, 8) - 1)
   }
 
-  /** Writes the entries in memory to the files. Returns whether that created one. Throws `IoError`, and then the entries stay in memory. */
+  /**
+   * Writes the in-memory entries to the files, and returns whether a file was created. If it throws `IoError`, the
+   * entries stay in memory.
+   */
   flush(disk: Disk): boolean {
     this.version++
-    // A lost time index becomes an empty file, which beside offset entries would mean that no record has a timestamp.
+    // If the time index is lost, clear the offset index too. An empty time index next to offset entries would imply
+    // that no record has a timestamp.
     if (this.times.needsRebuild && this.times.loaded === null) this.offsets.reset()
     let created = this.offsets.flush(disk)
     const rejected = tryIo(() => (created = this.times.flush(disk) || created))
-    // A full disk leaves the file missing or with an invalid size, so that startup rebuilds it.
+    // ENOSPC is harmless here: it leaves the file missing or with an invalid size, so startup rebuilds it.
     this.isTimeIndexBehind = rejected !== null && rejected.code !== 'ENOSPC'
     if (rejected !== null) throw rejected
     return created
@@ -200,8 +217,8 @@ export class SegmentIndex {
   }
 
   /**
-   * Keeps the entries up to and including that of `kept`, whose batch has `keptBytes`. The caller adds the following batches again. Both
-   * files must be loaded; `trim` changes them.
+   * Drops the entries after `kept`, whose batch is `keptBytes` long. The caller then indexes the following batches
+   * again. Both files must be loaded, and stay unchanged until `trim`.
    */
   rewind(kept: IndexedPosition, keptBytes: number): void {
     this.version++
@@ -222,7 +239,8 @@ export class SegmentIndex {
   }
 
   /**
-   * Restores the state after the batch of the last entry. The timestamp in an entry is the largest one up to and including its batch.
+   * Restores the indexing state as of the last indexed batch. A time entry holds the max timestamp up to and including
+   * its batch.
    */
   resume(bytesSince: number, lastTime: number, lastTimeOffset: number): void {
     this.bytesSince = bytesSince
@@ -243,7 +261,6 @@ export class SegmentIndex {
     }
   }
 
-  /** Drops all entries. */
   reset(): void {
     this.version++
     this.offsets.reset()

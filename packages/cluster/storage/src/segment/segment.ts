@@ -31,10 +31,10 @@ export interface SegmentFiles {
   readonly baseOffset: number
   readonly dir: string
   readonly size: number
-  /** Bytes; null for a file that is missing. */
+  /** The size of the index file, or null if it is missing. */
   readonly indexBytes: number | null
   readonly timeIndexBytes: number | null
-  /** Milliseconds since 1970. */
+  /** The log file's modification time, in milliseconds since 1970. */
   readonly modifiedMs: number
 }
 
@@ -42,7 +42,7 @@ export interface SegmentFiles {
 export interface RollParams {
   readonly bytes: number
   readonly lastOffset: number
-  /** Milliseconds; -1 for none. */
+  /** The max timestamp of the append in milliseconds, or -1 for none. */
   readonly maxTimestamp: number
 }
 
@@ -54,11 +54,11 @@ export interface BatchBoundary {
   readonly endOffset: number
   /** The leader epoch of the previous batch; -1 if it is unknown. */
   readonly epoch: number
-  /** The leader epoch of a gap that begins here and of which a part stays; -1 if there is none. */
+  /** If a truncation splits a gap batch that begins here, the gap's leader epoch. Otherwise -1. */
   readonly gapEpoch?: number
 }
 
-/** The end of the last batch in the index files, its size, and the entry of the time index that applies there. */
+/** The last batch covered by the index files: its end, its size, and the time index entry in effect there. */
 export interface IndexedEnd extends BatchBoundary {
   readonly size: number
   readonly maxTimestamp: number
@@ -72,31 +72,34 @@ export interface IndexedEnd extends BatchBoundary {
 export class Segment implements FileOwner {
   readonly baseOffset: number
   readonly dir: string
-  /** Bytes of complete batches. The file is longer while a truncation waits for the journal. */
+  /** The total size of the segment's complete batches. The file is longer while a truncation waits for the journal. */
   size: number
   /** Bytes that are not in the file yet. Only the last segment of a log has any. */
   bufferedBytes = 0
-  /** Time of the last append, or of the file's last change if an earlier process wrote it. Milliseconds. */
+  /** The time of the last append in milliseconds, or the file's modification time if an earlier process wrote it. */
   modifiedMs: number
-  /** When the segment was created, if this process did it; else the file's last change. */
+  /** The segment's creation time, or the file's modification time if an earlier process created it. */
   readonly createdMs: number
-  /** The last segment of a log gets appends. */
+  /** Whether the segment accepts appends, which only a log's last segment does. */
   writable = false
-  /** Written since the last sync began. */
+  /** Whether the segment was written to since its last sync began. */
   dirty = false
   private syncing = false
-  /** It was removed from the log. Reads in progress can finish. */
+  /** Whether the segment was removed from its log. Reads in progress can still finish. */
   removed = false
   loaded = false
-  /** While this number stays the same, its log file only grows. */
+  /** Counts truncations. As long as it is unchanged, the log file only grows. */
   truncations = 0
-  /** The number in the name of its file until the journal has the truncation before it, and else null. Startup removes such files. */
+  /**
+   * The number in a provisional segment's file name, or null for a regular segment. A segment is provisional until the
+   * preceding truncation is journaled, and startup removes such files.
+   */
   private provisionalNumber: number | null = null
-  /** It was truncated in memory. Its files are truncated once the journal has that. */
+  /** Whether the segment is truncated only in memory. Its files follow once the truncation is journaled. */
   hasDelayedTruncation = false
-  /** It may have compressed batches: one was appended, or another process wrote the file. */
+  /** Whether the segment may contain compressed batches. This is assumed for files written by another process. */
   compressed = true
-  /** It may have transaction markers. */
+  /** Whether the segment may contain transaction markers. */
   hasMarkers = true
   /** The result of `readLastTimestamp`; null until it has succeeded. */
   lastTimestamp: number | null = null
@@ -105,10 +108,10 @@ export class Segment implements FileOwner {
   newestRecord: { readonly timestamp: number; readonly size: number } | null = null
   /** The max timestamp of the first batch, from which the segment's age is measured; -1 for none. */
   firstTimestamp = -1
-  /** Random, from 0 to 1: the part of `segment.jitter.ms` by which this segment rolls earlier. */
+  /** The random fraction (0 to 1) of `segment.jitter.ms` by which this segment rolls early. */
   private jitter = 0
   readonly index: SegmentIndex
-  /** The name of its log file, unless it is provisional. */
+  /** The final path of the log file. A provisional segment uses a different path until it is renamed. */
   readonly path: string
 
   constructor(files: SegmentFiles) {
@@ -147,12 +150,17 @@ export class Segment implements FileOwner {
     return number === null ? this.path : `${dir}/${provisionalFileName(baseOffset, number)}`
   }
 
-  /** A provisional segment must keep its handle, too, because its file is going to be renamed. */
+  /**
+   * Whether the file handle must stay open. That includes provisional segments, whose files are about to be renamed.
+   */
   get unsynced(): boolean {
     return this.dirty || this.syncing || this.provisional
   }
 
-  /** The index of a provisional segment is only in memory, because the index files with its names belong to truncated segments. */
+  /**
+   * The paths of the segment's files. A provisional segment keeps its index in memory, because its index file names
+   * still belong to truncated segments.
+   */
   get paths(): readonly string[] {
     return this.provisional ? [this.logPath] : [this.logPath, this.index.offsets.path, this.index.times.path]
   }
@@ -182,7 +190,7 @@ export class Segment implements FileOwner {
     return age > config.segmentMs - jitterMs || this.index.isFull(config.segmentIndexBytes)
   }
 
-  /** It gets the appends of its log from now on. */
+  /** Makes this the segment that receives the log's appends. */
   activate(): void {
     this.writable = true
   }
@@ -217,17 +225,17 @@ export class Segment implements FileOwner {
     this.dirty = false
   }
 
-  /** Recovery has indexed all of its batches. */
+  /** Called when recovery has indexed all batches of the segment. */
   markLoaded(): void {
     this.loaded = true
   }
 
-  /** Its provisional file was renamed to `path`. */
+  /** Called when the segment's provisional file has been renamed to `path`. */
   markPublished(): void {
     this.provisionalNumber = null
   }
 
-  /** A compaction has read it, and produced `result`. */
+  /** Called when compaction has read this segment and produced `result`. */
   markCleaned(result: Segment): void {
     this.hasMarkers = result.hasMarkers
   }
@@ -258,8 +266,8 @@ export class Segment implements FileOwner {
   }
 
   /**
-   * Reads the state for further appends, from the last index entries on. Rebuilds indexes that contradict the log. The log must end at
-   * `endOffset`. Returns the leader epoch of the last batch, or -1. Throws `IoError`.
+   * Loads the state needed for appends, by reading from the last index entries on. Rebuilds indexes that contradict the
+   * log, which must end at `endOffset`. Returns the leader epoch of the last batch, or -1. Throws `IoError`.
    */
   load(deps: SegmentDeps, endOffset: number): number {
     const file = deps.files.getBlocking(this)
@@ -275,8 +283,8 @@ export class Segment implements FileOwner {
   }
 
   /**
-   * Finds the position for a truncation to `offset`, and truncates the indexes; only in memory if `delayed`. The file must have all batches below
-   * `offset`. Throws `IoError`, and then nothing has changed.
+   * Truncates the indexes to `offset` (only in memory if `delayed`), and returns where to cut the log file. The file
+   * must contain all batches below `offset`. If it throws `IoError`, nothing has changed.
    */
   truncateAt(deps: SegmentDeps, offset: number, delayed: boolean): BatchBoundary {
     this.truncations++
@@ -298,7 +306,7 @@ export class Segment implements FileOwner {
     return { ...boundary, gapEpoch }
   }
 
-  /** Throws `IoError`. */
+  /** Truncates the log file at `position`. Throws `IoError`. */
   truncateFile(files: OpenFiles, position: number): void {
     files.getBlocking(this).truncateBlocking(position)
     this.size = position
@@ -312,7 +320,7 @@ export class Segment implements FileOwner {
     this.index.finish()
   }
 
-  /** Throws `IoError`, and may be retried. */
+  /** Applies a delayed truncation to the files. Throws `IoError`, and may be retried. */
   applyTruncation({ files, disk }: SegmentDeps): void {
     this.writable = true
     this.truncateFile(files, this.size)
@@ -321,7 +329,9 @@ export class Segment implements FileOwner {
     this.hasDelayedTruncation = false
   }
 
-  /** Runs a change of the index in memory. Undoes it if the log cannot be read, as for lack of memory. */
+  /**
+   * Changes the in-memory index, and rolls the change back if the log cannot be read, for example for lack of memory.
+   */
   private withIndexRollback<T>(change: () => T): T {
     const undo = this.index.savepoint()
     try {
@@ -333,7 +343,7 @@ export class Segment implements FileOwner {
   }
 
   private trimIndex(disk: Disk): void {
-    // During a shortage the next write of the index removes the entries.
+    // Ignore a resource shortage, because the next index write removes the entries too.
     const rejected = tryIo(() => this.index.trim(disk))
     if (rejected !== null && !isResourceShortage(rejected)) throw rejected
   }
@@ -374,10 +384,11 @@ export class Segment implements FileOwner {
     const header = readHeader(file, position)
     if (time.count > 0) {
       const max = time.int64(0, 0)
-      // A time index that has lost its last entries does not cover the batch.
+      // If the batch is newer than the last time entry, the time index has lost entries and cannot be used.
       return maxTimestamp(header, 0) > max ? null : { ...end, maxTimestamp: max, offsetOfMax: time.int32(0, 8) }
     }
-    // The time index of records without timestamps is empty, but so is one that has lost its entries.
+    // An empty time index means either that no record has a timestamp or that its entries were lost. Check the batch
+    // headers to tell which.
     const isComplete =
       times.fileBytes === 0 && [readHeader(file, 0), header].every((one) => batchMaxTimestamp(one, 0) < 0)
     return isComplete ? { ...end, maxTimestamp: -1, offsetOfMax: 0 } : null
@@ -442,7 +453,7 @@ export class Segment implements FileOwner {
     return { position, endOffset, epoch }
   }
 
-  /** Reads `firstTimestamp` unless it is known. An error is left to the next read or compaction. */
+  /** Reads `firstTimestamp` if it is not known yet. Errors are ignored, and surface at the next read or compaction. */
   loadFirstTimestamp(files: OpenFiles): void {
     if (this.loaded || this.firstTimestamp >= 0) return
     const header = new Uint8Array(BATCH_HEADER_BYTES)
@@ -468,7 +479,10 @@ export class Segment implements FileOwner {
     return this.indexedTimestamp.timestamp
   }
 
-  /** The max timestamp of the last batches, read synchronously from the log; infinity if that fails, -1 if they have none. Throws `CorruptLogError`. */
+  /**
+   * Reads the max timestamp of the last batches from the log, synchronously. Returns Infinity if the read fails, and -1
+   * if they have no timestamp. Throws `CorruptLogError`.
+   */
   readLastTimestamp(disk: Disk): number {
     if (this.lastTimestamp !== null) return this.lastTimestamp
     const last = tryRead(() => this.index.offsets.readLastBlocking(disk))
@@ -513,8 +527,8 @@ export function totalBytes(segments: readonly Segment[]): number {
 }
 
 /**
- * Checks that the first batch of a segment begins at the offset in the file's name; null if it does. An incomplete write cannot put another
- * batch there, so a wrong one is damage. In a compacted segment the first batch can be a gap.
+ * Returns a problem if a segment's first batch does not start at the offset in the file name, or else null. A torn
+ * write cannot cause this, so it means damage. In a compacted segment, the first batch can be a gap.
  */
 export function firstBatchProblem(header: Uint8Array, baseOfName: number): string | null {
   if (header.length < BATCH_HEADER_BYTES || wholeBatchBytes(header, 0) === MALFORMED) return null
@@ -522,7 +536,7 @@ export function firstBatchProblem(header: Uint8Array, baseOfName: number): strin
   return base === baseOfName ? null : `its first batch begins at offset ${base}`
 }
 
-/** Where to continue in a segment. */
+/** The point from which a segment is indexed again. */
 interface ResumePoint {
   /** An offset relative to the base offset. Index entries up to it are kept. */
   readonly at: number
@@ -547,7 +561,8 @@ export function walkSegment(
   const walk = (failedPath: string | null): void => {
     const path = segment.logPath
     walkBatches(disk, { ...request, path }, (error, end) => {
-      // During a shortage an empty segment may have no file yet.
+      // A missing file is not damage if the segment is empty, because a resource shortage may have delayed its
+      // creation.
       if (!isLostFile(error) || segment.removed || request.to === 0) done(error, end)
       else if (failedPath !== segment.logPath) walk(path)
       else done(new UnreadableError(path, request.from, error), end)

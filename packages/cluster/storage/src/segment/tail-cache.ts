@@ -4,9 +4,11 @@ import type { LogSlice, ReadMemory } from '../types.ts'
 
 /** Size of a slab, unless the whole cache is small. */
 const SLAB_BYTES = 1024 * 1024
-/** The min number of slabs. */
 const MIN_SLABS = 8
-/** A reader borrows appends that fill this share of their slabs. Smaller ones would let a slow reader keep much more memory than it has read. */
+/**
+ * Reads are served without a copy only if they cover at least this fraction of their slabs. Otherwise a slow reader
+ * could hold far more memory than it has read.
+ */
 const LENT_SHARE = 1 / 4
 /** The min size of an append. */
 const MIN_BYTES = BATCH_HEADER_BYTES
@@ -14,7 +16,10 @@ const MIN_BYTES = BATCH_HEADER_BYTES
 /** Allocates new memory for each read. */
 export const UNPOOLED_MEMORY: ReadMemory = Object.freeze({ take: (bytes: number) => Buffer.allocUnsafeSlow(bytes) })
 
-/** Divides an append into runs of batches that fit into a slab. A larger one would need new memory, which only a full garbage collection frees. */
+/**
+ * Splits an append into runs of batches that each fit into a slab. A larger run would need a new allocation, which only
+ * a full garbage collection frees.
+ */
 export function splitForSlabs(batches: readonly Uint8Array[]): readonly (readonly Uint8Array[])[] {
   const runs: Uint8Array[][] = []
   let room = 0
@@ -29,15 +34,15 @@ export function splitForSlabs(batches: readonly Uint8Array[]): readonly (readonl
   return runs
 }
 
-/** A block of the cache's memory, with appends of all logs in their order. */
+/** A block of cache memory that holds appends from all logs, in arrival order. */
 export interface Slab {
   readonly bytes: Uint8Array
   used: number
-  /** Number of its appends that are still cached, plus pins. */
+  /** The number of cached appends in the slab, plus its pins. */
   refCount: number
   /**
-   * Counts the readers that use its bytes. Unlike a pin, a loan does not keep it in the cache. The count is an object of its own, so that a
-   * reader that has dropped what it read does not keep the bytes in memory.
+   * Counts the readers that have borrowed the slab's bytes. Unlike a pin, a loan does not keep the slab in the cache.
+   * The counter is a separate object, so that holding it does not keep the bytes alive.
    */
   readonly loans: { count: number }
 }
@@ -50,7 +55,7 @@ export interface Chunk {
   end: number
   readonly baseOffset: number
   endOffset: number
-  /** Its number in the order of all appends; -1 after it was removed. */
+  /** The sequence number of the append, or -1 once the chunk is removed. */
   sequence: number
 }
 
@@ -67,7 +72,7 @@ export class TailCache {
   private readonly free: Slab[] = []
   /** All chunks in the order of their appends. A chunk that a truncation removed is null. */
   private queue: (Chunk | null)[] = []
-  /** The number of the queue's first element, and of the oldest chunk. */
+  /** The sequence number of the queue's first element. */
   private first = 0
   private oldest = 0
 
@@ -113,7 +118,7 @@ export class TailCache {
       slab.used += batch.length
     }
     slab.refCount++
-    // Slots of removed appends stay in the queue until all older appends are removed, too.
+    // Bound the queue's length too, because the slot of a removed append stays until all older appends are gone.
     if (this.appends - this.oldest > this.limitBytes / MIN_BYTES) this.evictOldest()
     const sequence = this.appends
     const chunk: Chunk = { tail, slab, at, end: slab.used, baseOffset: from, endOffset: to, sequence }
@@ -141,7 +146,7 @@ export class TailCache {
     if (bytes > this.slabBytes) return this.largeSlab(bytes)
     const { current } = this
     if (current !== null && current.used + bytes <= current.bytes.length) return current
-    // A full slab is freed with its last append, which may already be gone.
+    // A full slab is normally recycled when its last append is evicted. If that has already happened, recycle it now.
     this.current = null
     if (current !== null && current.refCount === 0) this.recycle(current)
     while (this.free.length === 0 && this.allocated + this.slabBytes > this.limitBytes && this.evictOldest());
@@ -149,20 +154,20 @@ export class TailCache {
     return this.current
   }
 
-  /** Allocates a slab for an append that is larger than the usual one. It is not reused. */
+  /** Allocates a one-off slab for an append that is too large for a regular slab. */
   private largeSlab(bytes: number): Slab {
     while (this.allocated + bytes > this.limitBytes) {
       const spare = this.free.pop()
       if (spare !== undefined) this.allocated -= spare.bytes.length
       else if (this.evictOldest()) continue
       else if (this.current !== null) this.forgetCurrent()
-      // The rest is pinned. Until it is unpinned the cache is larger than its limit.
+      // Everything left is pinned, so the cache exceeds its limit until it is unpinned.
       else break
     }
     return this.allocate(bytes)
   }
 
-  /** Frees the current slab, or leaves that to `unpin`. All appends were removed before. */
+  /** Frees the current slab, or leaves that to `unpin` if it is pinned. All appends must have been evicted. */
   private forgetCurrent(): void {
     const { current } = this
     this.current = null
@@ -174,7 +179,7 @@ export class TailCache {
     return { bytes: Buffer.allocUnsafeSlow(bytes), used: 0, refCount: 0, loans: { count: 0 } }
   }
 
-  /** Returns false if the cache is empty. */
+  /** Evicts the oldest append. Returns false if the cache is empty. */
   private evictOldest(): boolean {
     if (this.oldest === this.appends) return false
     const index = this.oldest++ - this.first
@@ -200,7 +205,10 @@ export class TailCache {
     else if (slab.loans.count === 0) slab.used = 0
   }
 
-  /** A slab that is still borrowed is left to its readers and replaced, so that slow ones do not make the cache smaller. */
+  /**
+   * Frees a slab for reuse. If readers still borrow it, it is replaced instead, so that slow readers do not shrink the
+   * cache.
+   */
   private recycle(slab: Slab): void {
     slab.used = 0
     const isReusable = slab.loans.count === 0 && slab.bytes.length === this.slabBytes
@@ -209,21 +217,23 @@ export class TailCache {
   }
 }
 
-/** The cached appends of one log, without a hole up to its end. */
+/** The cached appends of one log. They are contiguous up to the log end. */
 export class LogTail {
   private readonly cache: TailCache
   private chunks: Chunk[] = []
   private head = 0
-  /** The cache's number of appends at the last read of this log. */
+  /** The cache's append count at the time of this log's last read. */
   private lastReadSequence = 0
-  /** An append of this log was removed from the cache without a read since it was added. */
+  /** Whether one of this log's appends was evicted with no read since it was added. */
   private unread = false
 
   constructor(cache: TailCache) {
     this.cache = cache
   }
 
-  /** Adds an append that only readers need, and so only if the log has been read recently. */
+  /**
+   * Caches an append only if the log has been read recently. Use it for appends that only readers need in the cache.
+   */
   offer(batches: readonly Uint8Array[], baseOffset: number, endOffset: number): void {
     if (!this.unread) this.add(batches, baseOffset, endOffset)
     else if (this.chunks.length > 0) this.clear()
@@ -249,7 +259,10 @@ export class LogTail {
     }
   }
 
-  /** Lends the slabs of the parts, which are in consecutive chunks. Returns false if the reader must get a copy. */
+  /**
+   * Lends the reader the slabs behind `parts`, which come from consecutive chunks. Returns false if the reader needs a
+   * copy instead.
+   */
   private lend(from: number, parts: readonly Uint8Array[], memory: ReadMemory): boolean {
     if (memory.addLoan === undefined) return false
     if (parts.some(({ length, buffer }) => length < buffer.byteLength * LENT_SHARE)) return false
@@ -262,7 +275,7 @@ export class LogTail {
     return true
   }
 
-  /** The same without a copy or a loan. The parts are valid until the next append of any log. */
+  /** Like `read`, but without a copy or a loan. The parts are valid only until the next append to any log. */
   peek(from: number, maxBytes: number, below: number): LogSlice | null {
     this.lastReadSequence = this.cache.appends
     this.unread = false
@@ -280,7 +293,7 @@ export class LogTail {
     return { parts: regions, bytes: found.bytes, nextOffset: found.nextOffset }
   }
 
-  /** Whether `from` is inside a gap. A part of a gap must be re-encoded, which is not possible without a copy. */
+  /** Whether `from` is inside a gap batch. The rest of such a gap must be re-encoded, which requires a copy. */
   private splitsGap(number: number, from: number): boolean {
     const { slab, at } = this.chunks[number] as Chunk
     const { bytes } = slab
@@ -335,7 +348,7 @@ export class LogTail {
   }
 }
 
-/** The state of a read: it has found `bytes` of batches, which end before `nextOffset`. */
+/** The progress of a read: the bytes found so far, and the offset that follows them. */
 interface Progress {
   readonly from: number
   readonly maxBytes: number

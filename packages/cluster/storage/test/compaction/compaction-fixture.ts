@@ -73,7 +73,7 @@ export interface Seen {
   readonly at: string
 }
 
-/** The records of batches. Fails if the batches are incomplete or have a hole between them. */
+/** Decodes the records of these batches. Fails if a batch is incomplete or the offsets have a hole. */
 export function recordsOf(batches: readonly Uint8Array[]): Seen[] {
   const seen: Seen[] = []
   let next = batches[0] === undefined ? 0 : baseOffset(batches[0], 0)

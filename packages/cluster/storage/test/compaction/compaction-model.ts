@@ -5,13 +5,12 @@ import { latestOf, recordsOf, type Seen } from './compaction-fixture.ts'
 export interface Written {
   readonly base: number
   readonly end: number
-  /** -1 for none. */
+  /** The producer ID, or -1 for none. */
   readonly producer: number
   readonly kind: 'plain' | 'transactional' | 'commit' | 'abort'
   readonly records: readonly Seen[]
 }
 
-/** Describes a batch. */
 export function writtenOf(batch: Uint8Array): Written {
   const kind = isControl(batch, 0) ? readControl(batch, 0).type : isTransactional(batch, 0) ? 'transactional' : 'plain'
   return {
@@ -39,12 +38,12 @@ export class History {
     return new History([...this.batches, batch])
   }
 
-  /** Without what begins at or above the offset. */
+  /** Returns the history truncated to the offset `end`. */
   below(end: number): History {
     return new History(this.batches.filter((batch) => batch.end <= end))
   }
 
-  /** The last value of each key, of committed records in `[from, below)`. */
+  /** Returns the latest value of each key among the committed records in `[from, below)`. */
   latest(from: number, below: number): Map<string, string> {
     const ends = new Map<number, string>()
     const committed: Seen[] = []

@@ -15,7 +15,10 @@ import { type ProducerObserver, TransactionList } from './transaction-list.ts'
 const CODECS = ['none', 'none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 const PRODUCERS = 4
 
-/** The smallest, usual and largest values of the settings. Most lives have the usual ones, so that they compact much. */
+/**
+ * The smallest, typical and largest value of each setting. Most runs use the typical values, so that plenty of
+ * compaction happens.
+ */
 const EXTREMES: { readonly [Name in keyof LogConfig]?: readonly [LogConfig[Name], LogConfig[Name], LogConfig[Name]] } =
   {
     segmentMs: [1, LONG_MAX, LONG_MAX],
@@ -39,7 +42,7 @@ function settingsOf(random: TestRandom): LogConfig {
   return { ...COMPACTED, segmentBytes: 1024, ...(Object.fromEntries(drawn) as Partial<LogConfig>) }
 }
 
-/** A world in which the log cannot decompress some batches, as those above 64 MiB. */
+/** A world in which some batches cannot be decompressed, as happens to batches above 64 MiB. */
 class NarrowWorld extends SimWorld {
   isNarrow = true
 
@@ -54,7 +57,7 @@ class NarrowWorld extends SimWorld {
   }
 }
 
-/** Reports that tell a compaction which batch of a producer must stay. */
+/** Log events that also tell compaction which batch of each producer it must keep. */
 class ObservedReports extends Reports {
   private readonly observer: ProducerObserver
 
@@ -69,9 +72,9 @@ class ObservedReports extends Reports {
 }
 
 /**
- * A compacted log with random producers, transactions, deletions, truncations, searches and crashes, while compactions run that take their
- * time. A model has everything that was ever appended. A strict reader must find what the model says: the same last value of each key, and
- * no key that was deleted.
+ * Runs random appends, transactions, deletions, truncations, searches and crashes on a log while slow compactions are
+ * in progress. A model records everything that was appended. A strict reader must find the model's latest value for
+ * each key, and no deleted key.
  */
 export class CompactionLife {
   readonly random: TestRandom
@@ -90,7 +93,7 @@ export class CompactionLife {
   private durableOffset = 0
   private epoch = 0
   private incarnation = 0
-  /** Searches by time that have not answered yet. */
+  /** The number of timestamp searches still in progress. */
   private searches = 0
 
   constructor(
@@ -134,9 +137,10 @@ export class CompactionLife {
     [4, () => this.crash()],
   ]
 
-  /** Does `count` random steps, then looks at everything once more. */
+  /** Runs `count` random steps, followed by a full check. */
   run(count: number): void {
-    // Only batches that go to another thread can be too large for a narrow world.
+    // For most seeds, send all decompression to the worker thread path, which is the only one that `NarrowWorld` can
+    // fail.
     using _ = overrideLimits(this.seed % 4 === 0 ? {} : { backgroundInflateBytes: 0 })
     const total = this.steps.reduce((sum, [weight]) => sum + weight, 0)
     for (let i = 0; i < count; i++) {
@@ -157,7 +161,10 @@ export class CompactionLife {
     this.checkFiles()
   }
 
-  /** Random steps seldom compact the end of a log that was idle before a crash, before anything reads it. */
+  /**
+   * Covers a case that random steps rarely hit: a log is idle, crashes, and has its end compacted before anything reads
+   * it.
+   */
   private compactAfterIdleCrash(): void {
     this.append()
     this.commitAndCheckpoint()
@@ -195,7 +202,7 @@ export class CompactionLife {
     }
   }
 
-  /** A key that is written once and deleted once, so that no later record hides what became of it. */
+  /** Returns a key that is written once and deleted once, so that no later record can hide a compaction bug. */
   private rareKey(value: string | null): string {
     if (value === null) return this.rareKeys.splice(this.random.below(this.rareKeys.length + 1), 1)[0] ?? 'none'
     this.rareKeys.push(value)
@@ -207,7 +214,7 @@ export class CompactionLife {
     return [-1, 0, Number.MAX_SAFE_INTEGER - 1][this.random.below(3)] as number
   }
 
-  /** Ends the transactions of all producers, mostly, because a compaction stops at an open one. */
+  /** Ends most open transactions, because compaction cannot get past an open one. */
   private end(): void {
     for (let producerId = 0; producerId < PRODUCERS; producerId += 2) {
       if (this.random.chance(20)) continue
@@ -229,7 +236,10 @@ export class CompactionLife {
     this.opened.directory.compact({ ...UNLIMITED, bytesPerSecond })
   }
 
-  /** Truncates above the high watermark, as a follower does. Below it compaction may have removed what the truncation would bring back. */
+  /**
+   * Truncates the log as a follower does, above the high watermark. A deeper truncation could need values that
+   * compaction has removed.
+   */
   private truncate(): void {
     const { log } = this
     const before = this.history
@@ -251,7 +261,7 @@ export class CompactionLife {
     this.opened.world.awaitCall<void>((done) => this.opened.directory.close(done))
     const { disk } = this.opened.world
     assert.deepEqual(complaintsAbout(disk, '/data/topic-0'), [])
-    // Reads would repair spoiled batches, so look at the files.
+    // Check the files directly, because a read would repair malformed batches and hide the bug.
     for (const path of disk.paths().filter((one) => one.endsWith('.log')))
       splitBatches(disk.file(path).content).forEach(checkBatch)
     const end = this.log.endOffset
@@ -286,8 +296,9 @@ export class CompactionLife {
   }
 
   /**
-   * Durable records must be there after a crash. Later ones may have several versions, and none of them is compacted yet, so the log says
-   * which it has. If there are none, nothing is read, so that the next compaction may come before the first read.
+   * Updates the model after a crash. Durable records must have survived. Later records may come from any of several
+   * histories and are not compacted yet, so they are read from the log. If there are none, nothing is read, so that a
+   * compaction can come before the first read.
    */
   private takeHistory(): void {
     const { log, durableOffset } = this
@@ -333,8 +344,8 @@ export class CompactionLife {
   }
 
   /**
-   * Reads everything, and searches. A compaction may remove a record and its tombstone during that, so a contradiction counts only if it
-   * stays.
+   * Checks reads and searches against the model. A concurrent compaction may remove a record and its tombstone during
+   * the check, so only a mismatch that persists counts.
    */
   private check(): void {
     let problem: string | null = ''
@@ -350,7 +361,7 @@ export class CompactionLife {
       if (last >= this.log.logStart) assert.equal(this.reports.lastBatchOf(producer), last, `last batch of ${producer}`)
   }
 
-  /** A tombstone that no later record replaces is gone only where the log says that it is purged. */
+  /** Checks that a key's final tombstone is missing only below the log's `purgedEnd`. */
   private problemOfPurge(all: Read['all']): string | null {
     const { logStart, purgedEnd, highWatermark } = this.log
     const plain = this.history.batches.flatMap(({ kind, records }) => (kind === 'plain' ? records : []))
@@ -374,7 +385,7 @@ export class CompactionLife {
     return hit === first ? null : `the first record at ${sought} is ${first}, and the search found ${hit}`
   }
 
-  /** Searches in a world that can decompress everything, so that the answer is exact. */
+  /** Runs a search with decompression failures turned off, so that the result is exact. */
   private awaitCall(search: (done: Done<TimestampHit | null>) => void): TimestampHit | null {
     const { world } = this.opened
     world.isNarrow = false
@@ -383,7 +394,7 @@ export class CompactionLife {
     return hit
   }
 
-  /** How the records that a consumer gets contradict the history; null if they do not. */
+  /** Describes how the consumed records contradict the history, or returns null if they match. */
   private problemOf(committed: Read['committed']): string | null {
     const { history } = this
     const { logStart, observer } = this.log
@@ -400,7 +411,7 @@ export class CompactionLife {
     return null
   }
 
-  /** No file stays open when the log is deleted. */
+  /** Checks that deleting the log leaves no file open. */
   private checkFiles(): void {
     const { world, directory } = this.opened
     world.run(10_000_000)

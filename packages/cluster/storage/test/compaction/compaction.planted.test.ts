@@ -1,4 +1,4 @@
-// Plants bugs into compaction and retention, one at a time. The random life of a compacted log must find each of them.
+// Plants bugs into compaction and retention, one at a time. The random compaction scenario must detect each of them.
 import type { Done, IoError } from '@millrace/base'
 import { computeCrc, isControl, recordCount, writeInt32 } from '@millrace/records'
 import { afterEach, describe, expect, it } from 'vitest'

@@ -24,7 +24,8 @@ describe('a compacted log', () => {
 
   it.each(Array.from({ length: seeds }, (_, i) => first + i))('has it with little free space, seed %i', (seed) => {
     const run = new CompactionLife(seed, undefined, { reserveBytes: 0 })
-    // Each check finds another amount, so that passes measure their results, divide groups, and run out of space.
+    // Report a random amount of free space each time, so that passes do dry runs, split their segment groups, and run
+    // out of space.
     Object.defineProperty(run.disk, 'free', { get: () => 300 + run.random.below(1200) })
     run.run(100)
     expect(run.gone).toBeGreaterThan(0)

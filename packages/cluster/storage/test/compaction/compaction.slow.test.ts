@@ -31,7 +31,7 @@ function append({ log, world }: Setup, records: readonly Keyed[], more: Partial<
   log.append([keyedBatch({ at: log.endOffset, records, ...more })], world.clock.wallMs())
 }
 
-/** `count` batches of one record each, the keys in turn. */
+/** Appends `count` single-record batches, cycling through `keys` distinct keys. */
 function fill(of: Setup, count: number, keys: number, more: Partial<KeyedBatch> = {}): void {
   for (let i = 0; i < count; i++)
     append(of, [{ key: `k${i % keys}`, value: `v${of.log.endOffset}-${'x'.repeat(60)}` }], more)

@@ -12,14 +12,14 @@ import {
   UNLIMITED,
 } from './compaction-fixture.ts'
 
-/** Number of steps between two crashes; `npm run hunt` tries every step. */
+/** The number of steps between the crash points that are tested. `npm run hunt` tests every step. */
 const STRIDE = inject('depth') > 1 ? 1 : 3
 
 describe('a crash at any step of a pass', () => {
   interface Made extends Opened {
     readonly log: PartitionLog
   }
-  /** If true, the journal still has the whole log, and a start replays it. */
+  /** Creates a log to compact. If `journaled` is true, the journal still holds the whole log, so startup replays it. */
   function made(journaled = false): Made {
     const opened = openDirectory(new SimWorld(5), { tailCacheBytes: 0 })
     const { log } = createLog(opened, { ...COMPACTED, segmentBytes: 700 })

@@ -62,7 +62,7 @@ describe('a deleted key stays deleted', () => {
     world.run(afterUs)
     expect(log.applyRetention(log.endOffset, world.clock.wallMs())).toBe(1)
     world.run(60_000_000)
-    // The pass went on with the segments that were left.
+    // The pass continued with the segments that retention left.
     expect(log.inspection.cleanedEnd).toBe(3)
     for (const hoursAgo of [2.9, 1.8, 0.7]) {
       writeAt(hoursAgo, 'other', 'v')

@@ -20,9 +20,9 @@ import type { ProducerObserver } from './transaction-list.ts'
 
 /** What a consumer gets from a log. */
 export interface Read {
-  /** Records of transactions that were committed, and records without one, below the first open transaction. */
+  /** The committed and non-transactional records below the first open transaction. */
   readonly committed: readonly Seen[]
-  /** All records, also those of markers and of transactions that were aborted or are open. */
+  /** All records, including transaction markers and the records of aborted or open transactions. */
   readonly all: readonly { readonly offset: number; readonly timestamp: number }[]
 }
 
@@ -51,7 +51,7 @@ export function readLikeClients(world: SimWorld, log: PartitionLog, maxBytes: nu
   return { committed, all }
 }
 
-/** Fails for a batch that clients cannot read. */
+/** Throws if Kafka clients could not read this batch. */
 export function checkBatch(batch: Uint8Array): void {
   const at = baseOffset(batch, 0)
   assert.ok(crcMatches(batch, 0), `the batch at ${at} matches its CRC`)

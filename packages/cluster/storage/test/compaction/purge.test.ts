@@ -7,7 +7,7 @@ import { COMPACTED, compact, keyedBatch, reopen, commitAndCheckpoint } from './c
 
 const MARK = '/data/topic-0/purge-checkpoint'
 
-/** A log, and an owner that limits its purges. */
+/** A test log whose owner limits how far compaction may purge it. */
 class Purged extends Reports {
   readonly opened: Opened = openDirectory(new SimWorld(1), { tailCacheBytes: 0 })
   readonly log: PartitionLog = createLog(this.opened, { ...COMPACTED, deleteRetentionMs: 0 }).log
@@ -36,7 +36,7 @@ class Purged extends Reports {
     this.log.append([encodeMarker({ ...marker, type: 'commit', offset: this.log.endOffset })], 0)
   }
 
-  /** The first pass gives tombstones their time, the second one removes them. */
+  /** Compacts twice: the first pass sets the tombstones' delete horizon, and the second removes them. */
   compactTwice(): void {
     for (let pass = 0; pass < 2; pass++) {
       for (let i = 0; i < 20; i++) this.write('other', 'x'.repeat(60))
@@ -45,7 +45,7 @@ class Purged extends Reports {
     }
   }
 
-  /** The log after a power cut. */
+  /** Simulates a power loss and reopens the log. */
   reopened(change: () => void = () => {}): PartitionLog {
     const { world } = this.opened
     world.kill()

@@ -79,7 +79,8 @@ describe('compaction', () => {
     const opened = reopen(first, 2, { ...COMPACTED, segmentBytes: 1 << 20 })
     const { world, log } = opened
     log.checkpointHighWatermark(9)
-    // Without its index the segment is read in the background. The three before it become one meanwhile.
+    // Make the index unreadable, so that the search scans this segment. While that scan hangs, compaction merges the
+    // three segments before it.
     world.disk.fault = (_, path) => (path.endsWith('09.timeindex') ? 'EMFILE' : undefined)
     world.disk.hangs = (_, path) => path.endsWith('09.log')
     const hit = world.awaitCall<TimestampHit | null>((done) => {

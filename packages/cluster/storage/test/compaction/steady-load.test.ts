@@ -10,7 +10,7 @@ it('a log is compacted although the journal is never idle', () => {
   const write = (): unknown => log.append([keyedBatch({ at: log.endOffset, records: [{ key: 'k', value: 'v' }] })], 0)
   for (let at = 0; at < 60; at++) write()
   commitAndCheckpoint(opened, log)
-  // Each write of the journal is followed by a record at once.
+  // Append a record after every journal write, so that the journal is never idle.
   log.attach({ durable: write, failed: () => undefined, quarantined: () => undefined })
   write()
   directory.compact(UNLIMITED)

@@ -14,7 +14,7 @@ export interface Aborted {
   readonly lastOffset: number
 }
 
-/** What an observer must know of the producers, for a compaction and for consumers that read only committed records. */
+/** The producer state that compaction and `read_committed` consumers need from an observer. */
 export interface ProducerObserver extends BatchObserver {
   readonly firstOpenOffset: number
   firstUndecidedOffset(highWatermark: number): number

@@ -6,7 +6,7 @@ import { createLog, type Opened, openDirectory, readAll } from '../log-fixture.t
 import { SimWorld } from '../sim-world.ts'
 import { COMPACTED, compact, keyedBatch, recordsOf, commitAndCheckpoint } from './compaction-fixture.ts'
 
-/** Knows the transactions that a test names. */
+/** An observer whose open and aborted transactions are set directly by the test. */
 class TestTransactions extends BatchList {
   firstOpenOffset = Infinity
   /** The offsets of aborted batches. */

@@ -13,7 +13,7 @@ function dirOf(log: PartitionLog): string {
   return log.inspection.segments[0]!.logPath.replace(/\/[^/]+$/, '')
 }
 
-/** A directory through several processes, with what its logs should hold. */
+/** A log directory that is reopened by successive processes, with the expected content of its logs. */
 class Directory {
   opened: Opened
   logs: PartitionLog[] = []
@@ -57,7 +57,7 @@ class Directory {
     this.opened.world.run(2_000_000)
   }
 
-  /** Checks that the next process has exactly the same logs. `between` runs while none is running. */
+  /** Restarts and checks that the logs are exactly the same. `between` runs while the process is down. */
   restart(how: 'stop' | 'crash', between = (): void => {}): void {
     const { world, directory } = this.opened
     const contents = (logs: readonly PartitionLog[]): string[] =>
@@ -167,7 +167,7 @@ describe('a start', () => {
     expect(one.mentions('backup')).toBe(1)
   })
 
-  // Before the first checkpoint nothing says which of the two is the copy.
+  // Before the first checkpoint, startup cannot tell the original directory from its copy.
   it.each([
     { age: 0, opened: 4 },
     { age: 20_000_000, opened: 3 },

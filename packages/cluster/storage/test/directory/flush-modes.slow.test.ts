@@ -11,7 +11,7 @@ describe('a power cut in page-cache mode', () => {
       const { world, directory, ...opened } = openDirectory(new SimWorld(1), { flushMode: 'pagecache' })
       const { log } = createLog({ world, directory, ...opened })
       for (let at = 0; at < 10; at++) log.append([batchAt({ at })], 0)
-      // Other replicas have these records, too.
+      // The records count as committed without being synced, because other replicas have them.
       log.checkpointHighWatermark(10)
       world.awaitCall<void>((done) => directory.checkpoint(done))
       world.kill()
@@ -54,7 +54,7 @@ describe('a power cut right after a truncation in page-cache mode', () => {
     const { log, reports } = createLog({ world, ...opened })
     append(log, 60, 1)
     world.run(1_000_000)
-    // At first no segment can be renamed, so the truncation waits. The new log start cannot be written.
+    // Make segment renames fail at first, so that the truncation is delayed. Writes of the new log start fail too.
     let lacking = true
     world.disk.fault = (operation, path) =>
       (lacking && operation === 'rename' && path.endsWith('.log')) || path.includes('log-start') ? 'ENOMEM' : undefined
@@ -99,7 +99,7 @@ describe('a power cut after records were deleted that were never synced', () => 
         const { world, ...opened } = openDirectory(new SimWorld(1), { flushMode })
         const { log } = createLog({ world, ...opened })
         fill(log)
-        // A follower has these records in memory only when it hears that its leader has deleted them.
+        // Delete records that are not synced yet, as a follower does when its leader has deleted them.
         log.advanceLogStart(58)
         world.run(delayUs)
         world.kill()
@@ -115,7 +115,7 @@ describe('the death of the process', () => {
     const { world, ...opened } = openDirectory(new SimWorld(1))
     const { log } = createLog({ world, ...opened })
     for (let at = 0; at < 3; at++) log.append([batchAt({ at })], 0)
-    // A follower does this before its first fetch.
+    // Truncate at the log end, as a follower does before its first fetch.
     log.truncate(3)
     log.append([batchAt({ at: 3 })], 0)
     world.run(10_000)

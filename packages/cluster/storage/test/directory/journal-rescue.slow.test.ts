@@ -10,7 +10,7 @@ const DIR = '/data/topic-0'
 const FIRST_SEGMENT = `${DIR}/00000000000000000000.log`
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 0)
 
-/** A log whose first batches are in its segments only, and the batches that it should have. */
+/** A test log whose first batches are no longer in the journal, together with its expected batches. */
 class Written {
   readonly world = new SimWorld(1)
   readonly disk = this.world.disk
@@ -68,7 +68,7 @@ function expectWhole({ disk, batches }: Written, seed = 0): void {
   expect([seed, Buffer.concat(read).equals(Buffer.concat([...batches.values()]))]).toEqual([seed, true])
 }
 
-/** The journal has the only copy of offsets 3 to 5, and offset 1 is damaged. */
+/** Builds a log in which offset 1 is damaged and offsets 3 to 5 exist only in the journal. */
 function damagedAfterPowerCut(): Written {
   const written = new Written(3)
   written.append(3)

@@ -4,7 +4,7 @@ import type { CreateLog, PartitionLog } from '../../src/index.ts'
 import { batchAt, createLog, openDirectory, readAll, Reports, SMALL, TOPIC_ID } from '../log-fixture.ts'
 import { SimWorld, TestRandom } from '../sim-world.ts'
 
-/** Checks that a deleted log has no files any more. */
+/** Removes files without a delay, so that tests can check that a deleted log leaves none. */
 const NO_DELETE_DELAY = { ...SMALL, fileDeleteDelayMs: 0 }
 
 const request = (partition: number, more: Partial<CreateLog> = {}): CreateLog => ({
@@ -140,7 +140,7 @@ describe('a log directory', () => {
       make('AAAAAAAAAAAAAAAAAAAAAQ').append([batchAt({ at: 0, records: 3 })], 0, true)
       let log = dieAndOpen(2)
       expect([log?.quarantined, log?.logStart, log?.endOffset]).toEqual([null, 0, 3])
-      // Also if another process deleted the earlier log.
+      // The new log must also be intact if the earlier log was deleted by a previous process.
       opened.world.awaitCall<void>((done) => opened.directory.checkpoint(done))
       log?.configure(NO_DELETE_DELAY)
       opened.directory.delete(log!)

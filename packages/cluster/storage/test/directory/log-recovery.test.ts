@@ -25,7 +25,9 @@ interface Stopped {
   readonly logs: string[]
 }
 
-/** A synced log of `count` batches without a journal, with this high watermark in the checkpoint. Its process was killed. */
+/**
+ * Creates a synced log of `count` batches without a journal, checkpoints this high watermark, and kills the process.
+ */
 function killed(count: number, highWatermark: number): Stopped {
   const world = new SimWorld(1)
   const opened = openDirectory(world, { flushMode: 'pagecache', backgroundFlushMs: 1 })
@@ -301,7 +303,7 @@ describe('after a crash, a log', () => {
       const [to, from] = [locateBatch(stopped, 44), locateBatch(stopped, 50)]
       const moved = stopped.world.disk.file(from.path).content.subarray(from.at, from.at + from.size)
       stopped.world.disk.file(to.path).content.set(moved, to.at)
-      // Without the epochs the whole log is read.
+      // Remove the epoch checkpoint, so that recovery reads the whole log.
       stopped.world.disk.drop(`${DIR}/leader-epoch-checkpoint`)
       const { log } = reopen(stopped)
       expect([log.quarantined !== null, log.endOffset]).toEqual([quarantined, quarantined ? log.endOffset : 44])

@@ -243,7 +243,7 @@ function reopenedWhole(): Map<number, Uint8Array> {
   return new Map(reopened(world).batches.map((batch) => [baseOffset(batch, 0), batch]))
 }
 
-/** The places of the batches in an undamaged segment file. */
+/** Returns the byte range of each batch in an undamaged segment file. */
 function batchRanges(path: string, whole: ReadonlyMap<number, Uint8Array>): [number, { from: number; to: number }][] {
   const ranges: [number, { from: number; to: number }][] = []
   let from = 0

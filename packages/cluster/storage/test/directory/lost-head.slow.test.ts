@@ -102,7 +102,7 @@ describe('a new log that is completely in the journal', () => {
     it.each([50, 51])('has all records from its log start %d on, after the files below were deleted', (start) => {
       const was = young()
       was.log.advanceLogStart(start)
-      // Less than it takes until a checkpoint of the journal.
+      // Wait a little, but not long enough for a journal checkpoint.
       was.world.run(4_000_000)
       const { log, batches } = after(was, lost)
       expect([log.quarantined, log.logStart, log.endOffset, batches]).toEqual([null, start, 120, 35])

@@ -4,7 +4,7 @@ import type { PartitionLog } from '../../src/index.ts'
 import { batchAt, type Opened, openDirectory, readAll, Reports, SMALL, TOPIC_ID } from '../log-fixture.ts'
 import { SimWorld } from '../sim-world.ts'
 
-/** The first 16 begin at once, and the others are a group. */
+/** The first 16 creations start immediately, and the other 128 queue up and run as one group. */
 const LOGS = 16 + 128
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 
@@ -13,7 +13,7 @@ interface Created {
   readonly errors: IoError[]
 }
 
-/** Each log gets a record of this epoch as soon as it exists. */
+/** Creates all logs, and appends a record with this epoch to each as soon as it exists. */
 function createAll({ directory }: Opened, epoch = 3): Created {
   const created: Created = { logs: [], errors: [] }
   for (let partition = 0; partition < LOGS; partition++) {
@@ -33,7 +33,7 @@ function complete(world: SimWorld, { logs, errors }: Created): Created {
   return { logs, errors }
 }
 
-/** After a power cut every log that was reported must exist, with the record that was durable. */
+/** Cuts the power, and checks that every log reported as created still exists, with its record if that was durable. */
 function expectSurvival(world: SimWorld, { logs }: Created, loss: 'all' | 'random', epoch = 3): void {
   world.kill()
   if (loss === 'all') world.disk.loseUnsynced()
@@ -103,7 +103,7 @@ describe('many new logs', () => {
     let begun = 0
     world.disk.fault = (operation) => void (begun += Number(operation === 'mkdir'))
     world.until(() => reported === LOGS)
-    // Only the calls that were in flight.
+    // Only `mkdir` calls that were already in flight may run after the shutdown.
     expect(begun).toBeLessThanOrEqual(2)
     expect(openDirectory(new SimWorld(2, world.disk), { flushMode }).found.damaged).toEqual([])
   })

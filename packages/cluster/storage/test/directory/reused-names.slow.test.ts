@@ -1,4 +1,4 @@
-// New segments can have the names of old ones whose files are still there.
+// Tests new segments that reuse the names of old segments whose files are not removed yet.
 import { leaderEpoch } from '@millrace/records'
 import { describe, expect, it } from 'vitest'
 import type { FlushMode, PartitionLog } from '../../src/index.ts'
@@ -13,7 +13,7 @@ function begin(flushMode: FlushMode): Incarnation {
   const { log } = createLog(opened, { ...SMALL, retentionBytes: 4096 })
   const run = { ...opened, log }
   append(run, 100, 0)
-  // Long enough for a checkpoint.
+  // Wait long enough for a checkpoint.
   opened.world.run(61_000_000)
   return run
 }
@@ -75,7 +75,7 @@ describe.each([['fsync'], ['pagecache']] as const)('a log that begins anew at 0 
         run.log.read(from, 1000, 100, (error, { parts }) => {
           if (error === null) found.push(...parts.map((batch) => leaderEpoch(batch, 0)))
         })
-      // "No such record" would be wrong.
+      // A search that finds nothing is as wrong as one that finds the new log's epoch 1, so record it as 1.
       run.log.offsetForTimestamp(0, (error, hit) => error === null && found.push(hit?.leaderEpoch ?? 1))
       run.world.run(delayUs)
       run.directory.delete(run.log)

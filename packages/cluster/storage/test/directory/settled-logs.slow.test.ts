@@ -34,7 +34,7 @@ function create({ world, directory }: Opened, partition: number, topicId = TOPIC
   return world.awaitCall<PartitionLog>((done) => directory.create(request, done))
 }
 
-/** Logs of six batches in two segments, and an empty one, that were all on disk when a checkpoint was written. */
+/** Creates logs of six batches in two segments, plus an empty log. All are fully synced at the last checkpoint. */
 function withLogs(count: number): Opened & { logs: PartitionLog[] } {
   const opened = openDirectory(new SimWorld(1), lists)
   const logs = Array.from({ length: count }, (_, partition) => create(opened, partition))
@@ -65,7 +65,7 @@ const fileOf = (partition: number, name: string): string => `/data/topic-${parti
 
 describe('after a crash, logs that had not changed since a checkpoint of the journal', () => {
   it('are neither read nor synced, however many there are', () => {
-    // The scheduler must not cut the reads that are counted.
+    // Use a large I/O window, so that the scheduler does not split the reads that this test counts.
     using _ = overrideLimits({ ioWindowBytes: 8 << 20 })
     const few = restart(withLogs(3))
     const many = restart(withLogs(40))
@@ -151,7 +151,7 @@ it('a log whose interrupted recovery restored the sizes in the list is recovered
   const stopped = withLogs(2)
   stopped.world.kill()
   const { disk } = stopped.world
-  // An entry that was written after the checkpoint. The recovery removes it, and ends before it has synced that.
+  // Add an index entry as if written after the checkpoint. Recovery removes it, but is interrupted before the sync.
   const listed = Buffer.from(disk.file(index).content)
   disk.put(index, Buffer.concat([listed, Buffer.from([0, 0, 0, 9, 0, 0, 7, 0])]))
   disk.hangs = (operation, path) => operation === 'sync' && path === index
@@ -194,7 +194,8 @@ it('a log that is created above offset 0 during a checkpoint of the journal stil
   for (let beforeUs = 0; beforeUs < 4_000; beforeUs += 100) {
     const opened = openDirectory(new SimWorld(1), lists)
     const { world, directory } = opened
-    // While there are changes, a checkpoint comes a minute after the first one. Without logs it takes no time.
+    // Under continuous changes, a checkpoint starts one minute after the first change. With no logs, it finishes
+    // instantly.
     const checkpointUs = world.clock.monotonicUs() + 60_000_000
     for (let partition = 0; partition < 15; partition++) {
       directory.delete(create(opened, partition))

@@ -5,7 +5,10 @@ import { SimWorld } from '../sim-world.ts'
 
 const STEP_US = 100
 
-/** Runs endless jobs beside other work that takes `othersUs` in each round. Returns the steps of each job, and the longest turn. */
+/**
+ * Runs endless jobs alongside other work that takes `othersUs` per event loop iteration. Returns each job's step count
+ * and the longest time slice.
+ */
 function compete(jobs: number, othersUs: number, rounds: number): { steps: number[]; longestUs: number } {
   const world = new SimWorld(1)
   const background = new BackgroundWork(world)

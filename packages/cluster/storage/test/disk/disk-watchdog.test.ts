@@ -6,7 +6,7 @@ import { SimWorld } from '../sim-world.ts'
 const SECOND = 1_000_000
 const WATCHED = { stallTimeoutMs: 9_000, tailCacheBytes: 0 }
 
-/** A directory with a log of several segments. `changes` has the values of `stalled` that its owner was told. */
+/** Opens a directory with a log of several segments. `changes` records each reported change of `stalled`. */
 function watched(options: Partial<LogDirectoryOptions> = {}) {
   const changes: boolean[] = []
   const availabilityChanged = (): void => void changes.push(opened.directory.stalled)
@@ -98,7 +98,7 @@ describe('a directory', () => {
 
   it('makes no synchronous call to a disk that hangs, and loses nothing', () => {
     const { world, directory, log, reports, append } = watched({ tailCacheBytes: 1 << 20 })
-    // Such a call would throw here.
+    // Make every disk call hang. The simulated disk then throws on a synchronous call.
     world.disk.hangs = () => true
     append()
     world.run(60 * SECOND)

@@ -117,7 +117,7 @@ describe('a full disk whose logs have all records in their last segment', () => 
     const { world, log } = fullWithOneSegment({ retentionBytes: 8_000 })
     expect(log.applyRetention(100, T0)).toBe(0)
     log.configure({ ...LARGE, retentionBytes: 4_000 })
-    // A follower keeps what its leader has.
+    // A follower deletes nothing on its own, because it keeps whatever its leader keeps.
     expect(log.applyRetention(100, T0, { isLeader: false })).toBe(0)
     expect(log.applyRetention(99, T0)).toBe(0)
     expect(log.applyRetention(100, T0)).toBe(100)

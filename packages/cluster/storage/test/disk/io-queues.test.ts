@@ -10,7 +10,7 @@ interface Request extends IoRequest {
   done(): void
 }
 
-/** The queues in front of a disk that serves its requests in order, with a commit about every 10 ms. */
+/** A model disk behind the I/O queues. It serves requests in order, and receives a commit about every 10 ms. */
 class ModelDisk {
   readonly queues = new IoQueues<Request>()
   readonly world: SimWorld
@@ -34,7 +34,7 @@ class ModelDisk {
     })
   }
 
-  /** Lets the window settle. Returns the p99 of commits, and the part of the bandwidth that each class then gets. */
+  /** Lets the window settle, then returns the p99 commit latency and each class's fraction of the bandwidth. */
   measure(): { p99Us: number; part: (ioClass: IoClass) => number } {
     this.world.run(SECOND)
     this.#bytes = new Map()

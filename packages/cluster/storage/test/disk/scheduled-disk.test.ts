@@ -13,7 +13,9 @@ beforeEach(() => {
   return () => limits[Symbol.dispose]()
 })
 
-/** A directory whose journal no longer has the creation of its logs. Reads of `/cold` take 50 ms. */
+/**
+ * Opens a directory and waits until the journal has dropped its logs' creation entries. Reads of `/cold` take 50 ms.
+ */
 function settled(options: Partial<LogDirectoryOptions> = {}, logCount = 2) {
   const world = new SimWorld(1)
   const content = Uint8Array.from({ length: 3 * WINDOW }, (_, at) => at % 251)

@@ -232,7 +232,7 @@ describe('a lack of file handles', () => {
 describe('a truncation that is refused', () => {
   const ALL = Array.from({ length: 60 }, (_, at) => at)
 
-  /** A log whose last appends are delayed, and whose older segments are open for reading. */
+  /** A log whose last appends are still buffered, and whose older segments are open for reading. */
   function delaying(): ReturnType<typeof begin> {
     const begun = begin(1, { tailCacheBytes: 16_000, maxOpenFiles: 2, observe: () => new BatchList() })
     fill(begun.log, 57)
@@ -336,11 +336,11 @@ describe('a rename that fails until the process dies', () => {
       append(1)
       world.awaitCall<void>((done) => directory.checkpoint(done))
       append(2)
-      // The checkpoints of this minute have no room for the epochs, and stop there.
+      // For one minute, make checkpoints fail with ENOSPC when they write the epochs.
       refuse(world, 'ENOSPC', /append|write/)
       world.run(61_000_000)
       refuse(world, 'ENOSPC', /rename/, /log$|new$/)
-      // A start reads from the beginning of this segment on, and so does not see the epoch of the batch before.
+      // Recovery scans from the start of this segment, so it does not see the epoch of the batch before it.
       const { baseOffset } = log.inspection.segments.at(-2) as LogInspection['segments'][number]
       log.truncate(baseOffset + 1)
       world.awaitCall<void>((done) => directory.checkpoint(done))

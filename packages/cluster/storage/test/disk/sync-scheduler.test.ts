@@ -6,7 +6,7 @@ import { SyncScheduler, type SyncTarget } from '../../src/disk/sync-scheduler.ts
 import { batchAt, createLog, openDirectory, Reports, SMALL, TOPIC_ID } from '../log-fixture.ts'
 import { SimWorld } from '../sim-world.ts'
 
-/** A target whose files take this long to sync. */
+/** A sync target that takes a given time to sync. */
 class FakeTarget implements SyncTarget {
   readonly begun: number[] = []
   readonly finished: number[] = []
@@ -160,7 +160,7 @@ describe('durable reports', () => {
     const opened = openDirectory(new SimWorld(3))
     const { log, reports } = createLog(opened)
     for (let i = 0; i < 10; i++) log.append([batchAt({ at: i })], 0)
-    // The group is being written.
+    // Wait until the journal write is in flight.
     opened.world.until(() => opened.world.disk.underWay.size > 0)
     log.truncate(5)
     log.append([batchAt({ at: 5, epoch: 1 })], 0)

@@ -24,7 +24,7 @@ function begin(options: Partial<LogDirectoryOptions> = {}): Living {
   return { ...opened, ...createLog(opened) }
 }
 
-/** Appends `count` batches of one record, each in a group of its own, and waits until all are durable. */
+/** Appends `count` single-record batches, each in its own journal write, and waits until all are durable. */
 function append({ world, log, reports }: Living, count: number, epoch = 0, bytes = 300): void {
   for (let i = 0; i < count; i++) {
     log.append([batchAt({ at: log.endOffset, bytes, epoch })], world.clock.wallMs())
@@ -307,7 +307,7 @@ describe('the files of a journal', () => {
     const options = { journalFileBytes: 8 * BLOCK }
     const run = begin(options)
     append(run, 600)
-    // Without that it would be 75.
+    // Without reuse there would be 75 files.
     expect(journalFiles(run).length).toBeLessThan(15)
     const after = reopen(powerCut(run), options)
     expect([after.log.endOffset, after.found.damaged]).toEqual([600, []])
@@ -340,7 +340,7 @@ describe('the files of a journal', () => {
     log.append([batchAt({ at: 1, bytes: 4 * BLOCK })], world.clock.wallMs())
     world.run(5_000_000)
     expect([reports.durableEnd, reports.error]).toEqual([1, null])
-    // One attempt may be in progress.
+    // Allow one extra open file for a retry that may be in progress.
     expect(world.disk.opened).toBeLessThanOrEqual(handles + 1)
     world.disk.fault = () => undefined
     world.until(() => reports.durableEnd === 2)

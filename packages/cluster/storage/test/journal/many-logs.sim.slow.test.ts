@@ -18,7 +18,10 @@ interface Writer {
   readonly staged: number[]
 }
 
-/** Logs share a journal. Like a broker, their writers ask a log that admits nothing again only after `caughtUp`. */
+/**
+ * Several logs that share a journal. As in a broker, a writer whose log admits nothing waits for `caughtUp` before
+ * trying again.
+ */
 class ManyLogs {
   readonly writers: Writer[] = []
   readonly opened: Opened
@@ -59,7 +62,7 @@ class ManyLogs {
     else world.run(random.below(60) ** 2)
   }
 
-  /** The writers stop, and the directory meets one of `ENDINGS` with whatever is in its queues. */
+  /** Stops the writers and ends the directory in one of the `ENDINGS` ways, without draining its queues first. */
   end(ending: (typeof ENDINGS)[number]): void {
     const { world, directory } = this.opened
     const fail = (calls: RegExp, code: IoErrorCode): void => {

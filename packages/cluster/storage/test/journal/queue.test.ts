@@ -17,7 +17,7 @@ it.each(Array.from({ length: 10 * inject('depth') }, (_, at) => first + at))(
     using _ = overrideLimits({ largeAppendBytes: 2000, journalGroupEntries: maxEntries })
     const queue = new JournalQueue()
     const logs = [0, 1, 2, 3].map((partition) => ({ journalKey: journalKey(TOPIC_ID, partition) }) as JournaledLog)
-    /** In this model `from` is the sequence of an entry, and `end` is its partition. */
+    /** The model reuses two entry fields: `from` holds the sequence number, and `end` the partition. */
     const waiting: PendingEntry[] = []
     const syncing = new Map<JournaledLog | null, number>()
     const add = (end: number, fields: Partial<PendingEntry>): void => {

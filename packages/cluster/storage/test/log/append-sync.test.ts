@@ -8,7 +8,7 @@ import { SimWorld } from '../sim-world.ts'
 const FILE = '/data/topic-0/00000000000000000000.log'
 const [SMALL, LARGE] = [100, 3000]
 const SECOND = 1_000_000
-/** Long enough for syncs and a write of the journal, but too short for delayed writes and checkpoints. */
+/** A wait long enough for syncs and a journal write, but too short for buffered writes and checkpoints. */
 const A_MOMENT_US = 100_000
 
 beforeEach(() => {
@@ -16,14 +16,14 @@ beforeEach(() => {
   return () => limits[Symbol.dispose]()
 })
 
-/** A log whose creation is no longer in the journal. */
+/** Creates a log and waits until the journal has dropped its creation entry. */
 function settled(options: Partial<LogDirectoryOptions> = {}, config: LogConfig = DEFAULT_LOG_CONFIG) {
   const opened = openDirectory(new SimWorld(1), options)
   const { log, reports } = createLog(opened, config)
   const { world, directory } = opened
   const { journal } = directory as unknown as { journal: { skippedBytes: number } }
   world.run(20 * SECOND)
-  /** Appends batches in one turn. Returns whether they have skipped the journal after a moment. */
+  /** Appends batches in one turn, waits briefly, and returns whether they bypassed the journal. */
   const append = (...sizes: number[]): boolean => {
     const before = journal.skippedBytes
     for (const bytes of sizes) log.append([batchAt({ at: log.endOffset, bytes })], 0)
@@ -197,7 +197,7 @@ describe('the sync of a large append', () => {
     world.disk.hangs = (operation, path) => operation === 'sync' && path === FILE
     world.run(70 * SECOND)
     expect([append(LARGE), log.durableEnd, world.disk.hanging.length]).toEqual([false, 2, 1])
-    // It follows the checkpoint's sync, and so is still written only once.
+    // The append's sync runs after the checkpoint's sync, so the append still bypasses the journal.
     const { skippedBytes } = journal
     world.disk.hangs = () => false
     world.disk.resume()

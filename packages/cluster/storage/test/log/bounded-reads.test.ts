@@ -8,7 +8,7 @@ const BATCHES = 500
 const TIME_INDEX = '/data/topic-0/00000000000000000000.timeindex'
 const CONFIG = { ...SMALL, segmentBytes: 128 * 1024, indexIntervalBytes: 1024 }
 
-/** Stretches of random lengths whose timestamps are missing, constant or rising. */
+/** Returns timestamps in stretches of random length, each either missing, constant or rising. */
 function randomTimestamps(seed: number): number[] {
   const random = new TestRandom(seed)
   const timestamps: number[] = []
@@ -31,7 +31,7 @@ function restarted(timestamps: readonly number[], damage?: (world: SimWorld) => 
   return { ...opened, log }
 }
 
-/** Returns a function that returns the bytes that were read from segments since its last call. */
+/** Returns a counter function, which reports the bytes read from segments since its previous call. */
 function countReads({ disk }: SimWorld): () => number {
   const sizes: number[] = []
   const open = disk.openBlocking.bind(disk)

@@ -17,7 +17,7 @@ import {
 } from '../log-fixture.ts'
 import { SimWorld, TestRandom } from '../sim-world.ts'
 
-/** Number of steps between two crashes; `npm run hunt` tries every step. */
+/** The number of steps between the crash points that are tested. `npm run hunt` tests every step. */
 const STRIDE = inject('depth') > 1 ? 1 : 5
 const FIRST = '/data/topic-0/00000000000000000000.log'
 
@@ -39,13 +39,13 @@ function durableOffset(): Living {
   run.world.run(61_000_000)
   run.world.awaitCall<void>((done) => run.directory.checkpoint(done))
   expect(run.world.disk.file('/data/recovery-point-offset-checkpoint').content.toString()).toContain('topic 0 60')
-  // This append writes a group, after which the earlier groups of the journal are not needed.
+  // One more append forces a journal write, which marks the earlier journal groups as obsolete.
   append(run, 1, 1)
   run.world.until(() => run.reports.durableEnd === 61)
   return run
 }
 
-/** The same log, truncated while the journal cannot be written. */
+/** The log from `durableOffset`, truncated while journal writes fail. */
 function refused(): Living {
   const run = durableOffset()
   run.world.disk.fault = (operation) => (operation === 'write' ? 'ENOSPC' : undefined)
@@ -111,7 +111,7 @@ describe.each(Object.keys(CUTS))('a truncation below the recovery point, %s,', (
       const kept = run.log.endOffset
       run.log.checkpointHighWatermark(Math.min(kept, 10))
       append(run, 25, 3)
-      // A checkpoint is under way that has read the old state of the log.
+      // In every other run, start a checkpoint that has captured the log's old state.
       if (step % 2 === 0) run.directory.checkpoint(() => undefined)
       for (let i = 0; i < step && !ended; i++) ended = !run.world.step() || run.world.nowUs > 61_500_000
       const reported = run.reports.generation === run.log.generation ? run.reports.durableEnd : 0
@@ -216,13 +216,14 @@ describe('a truncation below the recovery point', () => {
     log.truncate(17)
     append(run, 20, 2)
     world.step()
-    // The first truncation is being written. Its files have to wait for the second one, which the disk refuses.
+    // The first truncation is being journaled. Applying it to the files must wait for the second one, whose journal
+    // write fails.
     log.truncate(30)
     append(run, 1, 3)
     const { writes } = world.disk
     world.until(() => world.disk.writes > writes)
     world.disk.fault = (operation) => (operation === 'write' ? 'ENOSPC' : undefined)
-    // Long enough for a checkpoint of the journal.
+    // Wait long enough for a journal checkpoint.
     world.run(70_000_000)
     world.disk.fault = () => undefined
     world.until(() => reports.durableEnd === 31)
@@ -242,7 +243,7 @@ describe('a truncation below the recovery point', () => {
     log.truncateFullyAt(0)
     append(run, 60, 2)
     let renamed = 0
-    // The second new segment cannot get its name at first.
+    // Make the rename of the second new segment fail for a while.
     world.disk.fault = (operation, path) =>
       operation === 'rename' && path.endsWith('.new') && world.nowUs < 70_000_000 && ++renamed > 1
         ? 'ENOSPC'
@@ -378,7 +379,7 @@ describe('records that a start recovered', () => {
       if (what === 'zeros') content.fill(0, 0, 512)
       else content.writeBigInt64BE(46n)
       const after = reopen(young)
-      // The files have the right sizes, so the damage is found before the first read.
+      // The file sizes are unchanged, so startup skips the log and the damage is found only at the first read.
       expect([after.found.torn, after.log.endOffset]).toEqual([[], 5])
       expect(() => readAll(after.world, after.log)).toThrow('quarantined')
       expect(after.log.quarantined).not.toBeNull()

@@ -9,7 +9,10 @@ function fresh(seed = 1): ReturnType<typeof openDirectory> & ReturnType<typeof c
   return { ...opened, ...createLog(opened) }
 }
 
-/** The sizes of the logs at a clean stop. Earlier releases did not write them, so damage is found only when the files are used. */
+/**
+ * The file with the log sizes at a clean shutdown. Older releases did not write it, and without it damage is found only
+ * when a file is used.
+ */
 const SIZES = '/data/log-size-checkpoint'
 
 /** Makes one kind of operation fail on matching paths, until the returned function is called. */
@@ -383,7 +386,7 @@ describe('a directory that fails', () => {
       world.run(70_000_000)
       log.checkpointHighWatermark(80)
       const heal = failing(world, 'open', 'EIO', /log-start-offset-checkpoint/)
-      // The journal has to write this first, so it may fail before it has the new log start.
+      // Keep the journal busy with this append, so that the failure can come before the new log start is journaled.
       filler(log, 1)
       world.run(0)
       log.advanceLogStart(50)

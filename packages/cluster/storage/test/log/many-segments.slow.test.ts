@@ -13,7 +13,7 @@ const SEGMENTS = 200
 const END = FIRST + SEGMENTS
 const CONFIG: LogConfig = { ...SMALL, retentionMs: 1000 }
 
-/** Starts on the files of a stopped node that wrote one batch into each segment. */
+/** Opens the files of a stopped node whose log has one batch per segment. */
 function aged(count = SEGMENTS): Opened & { log: PartitionLog } {
   const first = openDirectory(new SimWorld(1))
   const { disk } = first.world
@@ -38,7 +38,7 @@ function aged(count = SEGMENTS): Opened & { log: PartitionLog } {
   return { ...opened, log }
 }
 
-/** Runs the action and ten seconds after it. Returns the most calls of the disk in one callback. */
+/** Runs the action and ten more seconds. Returns the highest number of disk calls made in a single callback. */
 function maxCallsPerTurn(world: SimWorld, act: () => void): number {
   let calls = 0
   let max = 0
@@ -117,7 +117,7 @@ describe('a log with many segments', () => {
     for (let at = 1000; at < 1040; at++) log.append([batchAt({ at })], T0)
     world.run(2_000_000)
     world.awaitCall<void>((done) => directory.checkpoint(done))
-    // A sync ends before all files are renamed.
+    // Slow down renames, so that a sync finishes before all files are renamed.
     world.disk.fault = (operation) => void (operation === 'rename' && (world.nowUs += 10_000))
     log.truncateFullyAt(5)
     world.until(() => !log.truncating)

@@ -17,7 +17,7 @@ function listOfLog(log: PartitionLog): BatchList {
   return log.observer as BatchList
 }
 
-/** Batches of one record and 1,000 bytes: four fill a segment. */
+/** Appends single-record batches of about 1,000 bytes, four of which fill a segment. */
 function append(log: PartitionLog, count: number): void {
   for (let i = 0; i < count; i++) log.append([batchAt({ at: log.endOffset, bytes: 900 })], 0)
 }

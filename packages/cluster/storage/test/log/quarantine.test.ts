@@ -6,7 +6,7 @@ import { SimWorld } from '../sim-world.ts'
 const DIR = '/data/topic-0'
 const FIRST_SEGMENT = `${DIR}/00000000000000000000.log`
 
-/** Appends batches in one group of the journal, and writes the checkpoints. */
+/** Appends batches in one journal write, and writes the checkpoints. */
 function commit({ world, directory }: Opened, log: PartitionLog, count: number): void {
   for (let left = count; left > 0; left--) log.append([batchAt({ at: log.endOffset, bytes: 400 })], 0)
   world.run(100_000)

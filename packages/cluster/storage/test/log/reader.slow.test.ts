@@ -40,7 +40,8 @@ describe.each([1, 2].slice(0, inject('depth')))('a reader of a backlog with larg
       from = slice.nextOffset
       if (slice.bytes + (sizes[from] ?? Infinity) <= MAX_BYTES) shortReads++
     }
-    // A read ends with its segment, and the one that loads an index begins a batch too early.
+    // Allow some waste: a read stops at the end of its segment, and a read without a loaded index also fetches the
+    // start of a batch that does not fit.
     const segments = world.disk.paths().filter((path) => path.endsWith('.log')).length
     expect(shortReads).toBeLessThan(2 * segments)
     expect(readBytes / sizes.reduce((sum, size) => sum + size)).toBeLessThan(1.15)
@@ -76,7 +77,7 @@ describe('a reader of new records in a segment whose older index entries are not
     const fill = (log: PartitionLog, end: number): void => {
       while (log.endOffset < end) log.append([batchAt({ at: log.endOffset, bytes: 100_000 })], 0)
     }
-    // The scheduler must not cut the reads that are counted.
+    // Use a large I/O window, so that the scheduler does not split the reads that this test counts.
     using _ = overrideLimits({ ioWindowBytes: 8 << 20 })
     const first = openDirectory(new SimWorld(1), { tailCacheBytes: 0 })
     fill(createLog(first, config).log, 50)
@@ -84,7 +85,7 @@ describe('a reader of new records in a segment whose older index entries are not
     const { world, found } = openDirectory(new SimWorld(2, first.world.disk), { tailCacheBytes: 0 })
     const log = found.logs[0] as PartitionLog
     log.configure(config)
-    // The entries are at the offsets 42 and 84, and only the second one is in memory.
+    // The index has entries at offsets 42 and 84, and only the second is in memory.
     fill(log, 125)
     readLog(world, log, 100, 1)
     let reads = 0

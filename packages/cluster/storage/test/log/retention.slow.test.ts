@@ -215,7 +215,7 @@ describe('delete retention', () => {
     const WEEK = 7 * 86_400_000
     const DAY = 86_400_000
 
-    /** Three segments of two batches each; `newest` is the time of their second records. */
+    /** Builds three segments of two batches each. The second record of each batch has the timestamp `newest`. */
     function wronglyOld(newest: number): { opened: Opened; log: PartitionLog } {
       const opened = openDirectory(new SimWorld(1))
       const { log } = createLog(opened, { ...FOREVER, segmentBytes: 300, retentionMs: DAY })
@@ -370,7 +370,7 @@ describe('rolling', () => {
       const config = { ...FOREVER, segmentBytes: 1 << 20, segmentMs: 60_000, segmentJitterMs }
       const { log } = createLog(opened, config)
       log.append([batchAt({ at: 0, timestamp: T0 })], T0)
-      // The first segment is too old by then, and the other records have the same time.
+      // Expect one roll: the first segment is too old by then, and all later records share one timestamp.
       const later = T0 + 120_000
       for (let i = 1; i <= 100; i++) log.append([batchAt({ at: i, timestamp: later })], later)
       expect(logFiles(opened.world)).toHaveLength(2)

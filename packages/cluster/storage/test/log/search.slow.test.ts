@@ -174,7 +174,7 @@ describe('a search by time', () => {
 
   describe('in a damaged log', () => {
     const FIRST = '/data/topic-0/00000000000000000000.log'
-    /** Where its second batch begins. */
+    /** The file position of the second batch. */
     const SECOND = batchAt({ at: 0, bytes: 200 }).length
 
     /** A log of several segments that was stopped and opened again, after `damage` was done to one of its files. */

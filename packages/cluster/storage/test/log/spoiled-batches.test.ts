@@ -21,7 +21,7 @@ const SPOILED = [
   OVERFLOWN_HORIZON,
 ] as const
 
-/** A log whose first segment has the batches of an earlier version. */
+/** A log whose first segment has malformed batches written by an older release. */
 function old(): Opened & { log: PartitionLog } {
   const of = openDirectory(new SimWorld(1), { tailCacheBytes: 0 })
   createLog(of, COMPACTED)
@@ -83,7 +83,7 @@ describe('batches that an earlier version spoiled', () => {
     of.world.run(100_000)
     const spoiled = Uint8Array.from(EMPTY_BUT_COMPRESSED)
     setBaseOffset(spoiled, 0, 1)
-    // As the earlier version appended it.
+    // Append the batch without repairing it, as the older release did.
     ;(log as SegmentedLog).write([spoiled], 0)
     of.world.run(100_000)
     of.world.kill()

@@ -1,12 +1,16 @@
-// Batches as compaction by an earlier version wrote them, with `delete.retention.ms=9223372036854775807`. Clients cannot read them.
+// Malformed batches that an older release's compaction wrote with `delete.retention.ms=9223372036854775807`. Clients
+// cannot read them.
 
-/** The offset 0, without records, but marked as compressed with gzip; the last batch of producer 7. */
+/** An empty batch at offset 0 that is marked as gzip-compressed. It is the last batch of producer 7. */
 export const EMPTY_BUT_COMPRESSED = Buffer.from(
   'AAAAAAAAAAAAAAAxAAAAAAJAEEAOAAEAAAAA/////////////////////wAAAAAAAAAHAAAAAAAAAAAAAA==',
   'base64',
 )
 
-/** The offsets 5 and 6: a tombstone of `first` and a record of `fourth`, whose timestamps ended at `NEWEST_MS`. */
+/**
+ * A batch at offsets 5 and 6 whose delete horizon overflowed. It has a tombstone for key `first` and a record for key
+ * `fourth`, with timestamps up to `NEWEST_MS`.
+ */
 export const OVERFLOWN_HORIZON = Buffer.from(
   'AAAAAAAAAAUAAABqAAAAAAKb9BFHAEEAAAABgAABi8/laAAAAAGLz+VYaP//////////////////AAAAAh+LCAAAAAAAAAMzYmg40AABTAxcaZlFxSWMTCyJJUymZkgyTDxp+aVFJRlMZWA5MwDezHYQNgAAAA==',
   'base64',

@@ -6,7 +6,7 @@ import { batchAt, createLog, type Opened, offsetsOf, openDirectory, readAll, rea
 import { SimWorld, TestRandom } from '../sim-world.ts'
 
 const FILE = '/data/topic-0/00000000000000000000.log'
-/** Long enough for a write of the journal, but too short for delayed writes. */
+/** A wait long enough for a journal write, but too short for buffered appends to reach the segment. */
 const A_MOMENT_US = 100_000
 
 function fresh(options: Partial<LogDirectoryOptions> = {}): Opened & ReturnType<typeof createLog> {
@@ -127,11 +127,11 @@ describe('a segment that cannot be written', () => {
     const other = createOther(opened)
     append(opened.log, 3)
     refuse(opened.world, 'ENOSPC', /topic-0/)
-    // Enough to reuse every journal file.
+    // Append enough to reuse every journal file.
     for (let i = 0; i < 100; i++) {
       append(other)
       opened.world.run(1_000_000)
-      // The failed write counted as a full disk, which has space again by now.
+      // The failed write marked the disk as full, so report free space again.
       opened.world.disk.free = 2 ** 40
     }
     expect(opened.reports.error).toBeNull()

@@ -26,7 +26,7 @@ it('caches an append that is larger than a slab in slabs of the usual size', () 
 })
 
 describe('a reader that borrows from the tail cache', () => {
-  /** A cache with slabs of 1,000 bytes, and a reader that notes what it takes. */
+  /** A cache with 1,000-byte slabs, and a reader that records the memory it takes. */
   function borrower() {
     const cache = new TailCache(8000)
     const [taken, loans]: [number[], (() => void)[]] = [[], []]
@@ -71,7 +71,7 @@ describe('a reader that borrows from the tail cache', () => {
     expect(Buffer.concat(parts)).toEqual(Buffer.concat(batches(0, 1, 400)))
   })
 
-  // A fetch drops the first batch of each partition that no longer fits into its response.
+  // This matters because a fetch reads each partition's first batch, and drops it if it does not fit into the response.
   it('keeps no memory for what it has read and dropped', async () => {
     const { loans, add, read } = borrower()
     add(0, 2, 600)
@@ -156,7 +156,7 @@ describe('the tail cache', () => {
       expect(read.peek(i, 1, 100)?.nextOffset).toBe(i + 1)
     }
     offer(8, 16)
-    // All eight, because the other log uses no memory any more.
+    // All eight appends fit, because the unread log no longer uses cache memory.
     expect(read.peek(8, 1 << 20, 100)?.nextOffset).toBe(16)
     expect(unread.peek(15, 1, 100)).toBeNull()
     offer(16, 17)
@@ -240,7 +240,7 @@ describe('a tail whose older part was compacted', () => {
     expect(tail.peek(6, 1 << 20, 10)?.nextOffset).toBe(10)
     tail.evictBelow(10)
     expect(tail.peek(9, 1, 10)).toBeNull()
-    // The memory is reused without errors.
+    // Check that the freed memory can be reused.
     for (let i = 10; i < 200; i += 2) {
       tail.add(batches(i, 2, 200), i, i + 2)
       expect(tail.peek(i, 1 << 20, 1000)?.nextOffset).toBe(i + 2)

@@ -1,5 +1,6 @@
-// Snapshots and restore points are sequences of frames: CRC-32C of the rest of the frame (4 bytes), payload size (4), kind (1), payload.
-// The last frame has the number of frames before it. Each frame is a few milliseconds of work.
+// Snapshots and restore points are sequences of frames. A frame has a CRC-32C of the rest (4 bytes), the payload size
+// (4), the kind (1), and the payload. The final frame holds the number of frames before it. Each frame takes only a few
+// milliseconds to process.
 import { IoError, MillraceError } from '@millrace/base'
 import { crc32c } from '@millrace/records'
 
@@ -8,7 +9,10 @@ const FRAME_CHARACTERS = 256 * 1024
 
 export type Frame<Kind> = readonly [kind: Kind, content: Uint8Array | string]
 
-/** The frames of one type of object. A kind is stored as its index, and the last frame has the next number. */
+/**
+ * The frame format of one object type. A frame's kind is stored as its index in the list of kinds, and the final frame
+ * uses the next free number.
+ */
 export class FrameFormat<Kind extends string> {
   private readonly noun: string
   private readonly kinds: readonly Kind[]
@@ -27,7 +31,7 @@ export class FrameFormat<Kind extends string> {
     yield encodeFrame(this.kinds.length, String(count))
   }
 
-  /** Throws `IoError` EIO if the object is corrupt. */
+  /** Yields the kind and payload of each frame. Throws `IoError` EIO if the object is corrupt. */
   *decode(bytes: Uint8Array, key: string): Generator<readonly [Kind, Uint8Array], void> {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
     for (let at = 0, count = 0; ; count++) {
@@ -63,7 +67,7 @@ function encodeFrame(kind: number, content: Uint8Array | string): Uint8Array {
   return frame
 }
 
-/** Splits rows into JSON arrays of the size of a frame. */
+/** Splits rows into JSON arrays that are each about one frame in size. */
 export function* jsonArrays(rows: Iterable<unknown>): Iterable<string> {
   let text = ''
   for (const row of rows) {

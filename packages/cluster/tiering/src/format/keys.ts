@@ -13,7 +13,7 @@ export interface ObjectOrigin {
   readonly version: number
 }
 
-/** What the name of an object says. */
+/** The fields encoded in an object's name. */
 export interface ParsedName extends ObjectOrigin {
   readonly kind: ObjectKind
 }
@@ -24,7 +24,7 @@ export type TieredTopic = Pick<TieredPartition, 'topic' | 'topicId'>
 const EXTENSIONS: Readonly<Record<ObjectKind, string>> = { segment: 'seg', manifest: 'json', page: 'json' }
 const NAME = /^(segment|manifest|page)s\/(\d{10})-(\d{12})-[0-9a-f]{16}\.(seg|json)$/
 const TOPIC_KEY = /^topics\/([^/~]*)~([^/]{22})\/(?:(\d+)\/(.*))?/
-/** With the ID, this part of a key must fit into the 255 bytes that file systems allow. */
+/** Topic names in keys are cut to this length, so that name and ID together fit the 255-byte file name limit. */
 const MAX_TOPIC_CHARACTERS = 200
 
 /** `topics/<topic>~<topic ID>/`. A very long name is shortened; only the ID identifies the topic. */
@@ -37,7 +37,7 @@ export function partitionPrefix(partition: TieredPartition): string {
   return `${topicPrefix(partition)}${partition.partition}/`
 }
 
-/** The key of an object that a head, a manifest or a page names. */
+/** Returns the full key for an object name found in a head, manifest or page. */
 export function objectKey(partition: TieredPartition, name: string): string {
   return partitionPrefix(partition) + name
 }
@@ -50,20 +50,26 @@ export function newObjectName(kind: ObjectKind, origin: ObjectOrigin, random: Pi
   return `${kind}s/${epoch}-${version}-${unique}.${EXTENSIONS[kind]}`
 }
 
-/** Null for a name that `newObjectName` has not made. */
+/** Parses a name from `newObjectName`. Returns null for any other name. */
 export function parseObjectName(name: string): ParsedName | null {
   const [, kind, leaderEpoch, version, extension] = NAME.exec(name) ?? []
   if (kind === undefined || EXTENSIONS[kind as ObjectKind] !== extension) return null
   return { kind: kind as ObjectKind, leaderEpoch: Number(leaderEpoch), version: Number(version) }
 }
 
-/** The topic of a prefix, or of any key below it; null for other keys. Its name may be shortened. */
+/**
+ * Extracts the topic from a topic prefix or any key below it, or returns null for other keys. The topic name may be
+ * shortened.
+ */
 export function parseTopicPrefix(key: string): TieredTopic | null {
   const [, topic, topicId] = TOPIC_KEY.exec(key) ?? []
   return topic === undefined || topicId === undefined || !isUuid(topicId) ? null : { topic, topicId }
 }
 
-/** The inverse of `objectKey`; null for a key outside of the partitions' prefixes. The name of a partition's prefix itself is empty. */
+/**
+ * The inverse of `objectKey`. Returns null for a key outside all partition prefixes, and an empty name for the prefix
+ * itself.
+ */
 export function parseObjectKey(key: string): (TieredPartition & { readonly name: string }) | null {
   const topic = parseTopicPrefix(key)
   const [, , , partition, name] = TOPIC_KEY.exec(key) ?? []

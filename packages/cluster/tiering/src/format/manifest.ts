@@ -24,7 +24,7 @@ export function encodePage(segments: readonly RemoteSegment[]): Uint8Array {
   return encode('page', { segments })
 }
 
-/** Throws `IoError` EIO, which names `key`, if the manifest is corrupt or has an unknown format. */
+/** Decodes a manifest. Throws `IoError` EIO, naming `key`, if it is corrupt or has an unknown format. */
 export function decodeManifest(bytes: Uint8Array, key = 'manifest'): Manifest {
   return decode(bytes, { kind: 'manifest', key }, (content) => {
     checkNumbers(content, 'manifest')
@@ -36,7 +36,7 @@ export function decodeManifest(bytes: Uint8Array, key = 'manifest'): Manifest {
   })
 }
 
-/** Throws `IoError` EIO, which names `key`, if the page is corrupt or has an unknown format. */
+/** Decodes a manifest page. Throws `IoError` EIO, naming `key`, if it is corrupt or has an unknown format. */
 export function decodePage(bytes: Uint8Array, key = 'page'): readonly RemoteSegment[] {
   return decode(bytes, { kind: 'page', key }, ({ segments }) => {
     check(checkSpans(segments, 'segment', 0) > 0, 'it is empty')
@@ -44,7 +44,7 @@ export function decodePage(bytes: Uint8Array, key = 'page'): readonly RemoteSegm
   })
 }
 
-/** What a head says about the manifest that is stored under `name`. */
+/** Summarizes the manifest stored under `name` for the partition's head in the metadata. */
 export function manifestExtent({ pages, segments, endOffset, lastEpoch }: Manifest, name: string): TierExtent {
   const count = pages.reduce((sum, page) => sum + page.segments, segments.length)
   return {
@@ -81,7 +81,7 @@ function decode<T>(
   }
 }
 
-/** Returns the end of the last span, or `from` if there is none. */
+/** Validates a list of spans. Returns the end offset of the last one, or `from` if the list is empty. */
 function checkSpans(spans: unknown, kind: ObjectKind, from: number): number {
   check(Array.isArray(spans), `it has no list of ${kind}s`)
   let end = from

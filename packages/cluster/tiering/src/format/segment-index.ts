@@ -1,7 +1,7 @@
 import { firstIndex, IoError } from '@millrace/base'
 import { crc32c, readInt32, readInt64, readUint32, writeInt32, writeInt64 } from '@millrace/records'
 
-/** The size of an entry in both tables. */
+/** The size of an entry, in both the block table and the table of aborted transactions. */
 export const ENTRY_BYTES = 32
 
 /** A position between two batches of a segment object. */
@@ -14,7 +14,7 @@ export interface Boundary {
 export interface Block {
   endOffset: number
   endPosition: number
-  /** -1 if no record has a timestamp. */
+  /** The block's max timestamp, or -1 if no record has one. */
   maxTimestamp: number
   leaderEpoch: number
   crc: number
@@ -47,12 +47,12 @@ export class SegmentIndex {
     return this.blockTable.length + this.abortedTable.length
   }
 
-  /** The first offset of a block; for `blocks`, the offset after the last one. */
+  /** Returns the first offset of a block. Passing the block count returns the end offset of the last block. */
   offsetOf(block: number): number {
     return block === 0 ? this.start.offset : readInt64(this.blockTable, (block - 1) * ENTRY_BYTES)
   }
 
-  /** The same for its position in the object. */
+  /** Like `offsetOf`, but returns the byte position in the object. */
   positionOf(block: number): number {
     return block === 0 ? this.start.position : readInt64(this.blockTable, (block - 1) * ENTRY_BYTES + 8)
   }
@@ -65,12 +65,12 @@ export class SegmentIndex {
     return readInt32(this.blockTable, block * ENTRY_BYTES + 24)
   }
 
-  /** The first block that ends above the offset; `blocks` if there is none. */
+  /** Returns the first block that ends above the offset, or the block count if there is none. */
   blockAt(offset: number): number {
     return firstIndex(this.blocks, (block) => this.offsetOf(block + 1) > offset)
   }
 
-  /** The first block that begins at or after the position; `blocks` if there is none. */
+  /** Returns the first block that begins at or after the position, or the block count if there is none. */
   blockFrom(position: number): number {
     return firstIndex(this.blocks, (block) => this.positionOf(block) >= position)
   }
@@ -80,7 +80,7 @@ export class SegmentIndex {
     return { at: this.start.position, bytes: this.positionOf(this.blocks) - this.start.position }
   }
 
-  /** Checks the bytes of `range`. `path` names them in the error. */
+  /** Verifies the downloaded bytes of `range`. Returns an error that names `path`, or null if they are intact. */
   findCorruption(bytes: Uint8Array, path: string): IoError | null {
     const { at, bytes: expected } = this.range
     if (bytes.length !== expected) return new IoError('EIO', path, `got ${bytes.length} bytes instead of ${expected}`)
@@ -126,7 +126,10 @@ export function encodeBlocks(blocks: readonly Block[]): Uint8Array {
   return table
 }
 
-/** Each entry ends with the lowest first offset from there on, at which a search can stop. */
+/**
+ * Encodes the table of aborted transactions. Each entry also stores the lowest first offset of itself and all later
+ * entries, which lets a search stop early.
+ */
 export function encodeAborted(aborted: readonly AbortedRange[]): Uint8Array {
   const table = new Uint8Array(aborted.length * ENTRY_BYTES)
   let at = table.length

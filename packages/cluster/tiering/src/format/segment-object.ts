@@ -116,12 +116,18 @@ export class SegmentObjectWriter {
   }
 }
 
-/** Producers may send any 64-bit timestamp. Indexes and manifests have only exact integers. */
+/**
+ * Caps a timestamp at the largest safe integer. Producers may send any 64-bit value, but indexes and manifests need
+ * exact numbers.
+ */
 export function indexedTime(timestamp: number): number {
   return Math.min(timestamp, Number.MAX_SAFE_INTEGER)
 }
 
-/** Decodes the trailer of the object that a manifest lists. Throws `IoError` EIO if it is damaged, or that of another object. */
+/**
+ * Decodes a segment object's trailer and checks it against the manifest. Throws `IoError` EIO if it is damaged or
+ * belongs to a different object.
+ */
 export function decodeSegmentIndex(trailer: Uint8Array, expected: Identity & SegmentFields, key: string): SegmentIndex {
   const { topicId, partition, index } = decodeTrailer(trailer, key)
   const endOffset = index.offsetOf(index.blocks)
@@ -143,7 +149,7 @@ export function decodeSegmentObject(bytes: Uint8Array, key = 'segment object'): 
   return { topicId, partition, ...offsets, batches: splitBatches(records), aborted }
 }
 
-/** `bytes` end where the object ends. */
+/** Decodes the trailer at the end of `bytes`, which must extend to the end of the object. */
 function decodeTrailer(bytes: Uint8Array, key: string): Identity & { index: SegmentIndex } {
   const at = bytes.length - FOOTER_BYTES
   if (at < 0 || readInt32(bytes, at + FOOTER.magic) !== MAGIC)

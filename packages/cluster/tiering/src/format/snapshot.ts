@@ -27,13 +27,16 @@ export interface SavedSchema {
   readonly value: string | null
 }
 
-/** What a snapshot has besides the metadata image. Times are wall times; 0 means that the part could never be read. */
+/**
+ * The content of a snapshot other than the metadata image. Times are wall times, and 0 means that the part was never
+ * read successfully.
+ */
 export interface SavedState {
   readonly takenMs: number
   /** When the offsets of all groups were last read. */
   readonly groupsMs: number
   readonly schemasMs: number
-  /** The retention of topics without settings of their own, which may come from the nodes' properties. */
+  /** The default retention settings for topics. They are saved because they may come from the nodes' properties. */
   readonly retention: Readonly<Record<string, string>>
   readonly ends: readonly SavedOffset[]
   readonly offsets: readonly SavedGroupOffset[]
@@ -63,12 +66,15 @@ const KEY = /^snapshots\/(\d{10})-([\w-]{22})-(\d{12})-[\w-]{22}\.snapshot$/
 
 type Kind = (typeof KINDS)[number]
 
-/** `owner` comes first, so a late snapshot of a former owner is never the newest one. */
+/**
+ * Returns a snapshot's key. Keys sort by owner first, so a late write from a former owner never becomes the newest
+ * snapshot.
+ */
 export function snapshotKey(owner: string, sequence: number, unique: Uuid): string {
   return `${SNAPSHOTS_PREFIX}${owner}-${String(sequence).padStart(12, '0')}-${unique}.snapshot`
 }
 
-/** A snapshot with what its key says. */
+/** A listed snapshot, with the fields parsed from its key. */
 export interface ListedSnapshot extends ObjectEntry {
   readonly owner: Owner
   readonly sequence: number
@@ -95,7 +101,9 @@ export function encodeSnapshot(state: SavedState, image: Iterable<Uint8Array>): 
   return FRAMES.encode(frames())
 }
 
-/** Throws `IoError` EIO if the snapshot is corrupt, and `MillraceError` if a newer release wrote it. */
+/**
+ * Decodes a snapshot in steps. Throws `IoError` EIO if it is corrupt, and `MillraceError` if a newer release wrote it.
+ */
 export function* decodeSnapshot(bytes: Uint8Array, key: string): Steps<ClusterSnapshot> {
   try {
     return yield* decodeFrames(bytes, key)

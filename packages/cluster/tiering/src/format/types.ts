@@ -15,7 +15,7 @@ export interface RemoteSpan {
   readonly endOffset: number
   /** The size of the record batches. */
   readonly bytes: number
-  /** -1 if no record has a timestamp. */
+  /** The max timestamp in the span, or -1 if no record has one. */
   readonly maxTimestamp: number
 }
 
@@ -25,7 +25,10 @@ export interface RemoteSegment extends RemoteSpan {
   /** The leader epoch of the last batch. */
   readonly lastEpoch: number
   readonly uploadedMs: number
-  /** For the retention of a segment without timestamps: the last write to its local copy. The default is `uploadedMs`. */
+  /**
+   * The time of the last write to the local segment, which retention uses if the records have no timestamps. Defaults
+   * to `uploadedMs`.
+   */
   readonly modifiedMs?: number
 }
 

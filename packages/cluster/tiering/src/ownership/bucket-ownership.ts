@@ -21,7 +21,7 @@ import { type OwnershipState, ownershipProblem } from './ownership-state.ts'
 
 export interface OwnershipDeps {
   readonly world: Pick<World, 'clock' | 'timers' | 'log' | 'random'>
-  /** Its calls have deadlines. */
+  /** The object store, whose calls must have deadlines. */
   readonly store: ObjectStore
   readonly image: Pick<ClusterImage, 'tierOwner' | 'tierClaim' | 'topics' | 'table'>
   readonly leaseMs: number
@@ -30,13 +30,16 @@ export interface OwnershipDeps {
 /** Requests to the controller. They may have no effect. */
 export interface OwnershipProposals {
   proposeClaim(claim: Uuid): void
-  /** NONE means that the image has all that the controller had decided when it got the request. */
+  /**
+   * Proposes a new generation. NONE means that this broker's metadata image now includes everything that the controller
+   * had decided when the request arrived.
+   */
   proposeGeneration(generation: number, done: (error: ErrorCode) => void): void
 }
 
 type Refusal = 'foreign' | 'superseded' | 'missing' | 'outdated'
 
-/** What a listing shows that has the cluster as the owner. */
+/** The result of a listing that confirms this cluster as the bucket's owner. */
 interface Confirmation {
   readonly owner: ListedOwner
   readonly claim: Uuid
@@ -53,38 +56,46 @@ const EMPTY = new Uint8Array(0)
 /** How often a broker looks for its cluster's token or claim in the metadata. */
 const TOKEN_POLL_MS = 100
 const RETRY_MS = 1000
-/** The share of a lease that brokers leave between two heartbeats. R2 and GCS allow one write a second for each key. */
+/**
+ * The minimum time between two heartbeats, as a fraction of a lease. R2 and GCS allow only one write per second to a
+ * key.
+ */
 const SPACING_SHARE = 0.04
 const FLUSH_US = 1_000_000
 
 /**
- * Decides whether this broker may change the bucket. A listing that shows the cluster as the current owner grants a lease, counted from
- * before the request. The listing must follow a recent heartbeat, so a restore that has seen none for a lease and a half after its own
- * claim knows that all leases have expired.
+ * Decides whether this broker may change the bucket.
  *
- * A cluster whose metadata is older than its bucket is fenced. After a change of the bucket the generation rises, first in the metadata
- * and then in the heartbeat. Metadata with a lower generation than the heartbeat gets no lease and is not raised, so it stays behind.
+ * The broker gets a lease when a listing shows its cluster as the current owner and there is a recent heartbeat. The
+ * lease counts from before the listing request. So a restore knows that all leases have expired once it has claimed the
+ * bucket and seen no heartbeat for 1.5 leases.
+ *
+ * A cluster whose metadata is older than its bucket is fenced. After each change to the bucket, a generation number is
+ * raised, first in the metadata and then in the heartbeat. A cluster whose generation is below the heartbeat's gets no
+ * lease and never raises its generation, so it stays fenced.
  */
 export class BucketOwnership {
-  /** This cluster's claim, when it was last confirmed. */
+  /** This cluster's claim, as of its last confirmation. */
   owner: Owner | null = null
   private readonly deps: OwnershipDeps
   private readonly controller: OwnershipProposals
   private readonly jitter: Random
   private lease: Lease | null = null
-  /** Lets a full store be freed, although it refuses heartbeats. */
+  /** A lease that allows only removals, so that a full store can be freed even though it rejects heartbeats. */
   private removalLease: Lease | null = null
   /** Whether the last listing had this cluster's heartbeat. */
   private hasHeartbeat = false
-  /** The highest generation that the heartbeat has had. A write that arrives late can put a lower one there. */
+  /**
+   * The highest generation seen in the heartbeat. It is remembered because a delayed write can lower the stored value.
+   */
   private bucketGeneration = 0
   private heartbeatCreatedMs: number | null = null
-  /** The generation in which this broker last changed the bucket. Its start counts as a change. */
+  /** The generation in which this broker last changed the bucket. Starting the broker counts as a change. */
   private changedGeneration: number | null = null
   /** The generation in which the last check postponed its heartbeat; null if it did not. */
   private postponedGeneration: number | null = null
   private refusal: Refusal | null = null
-  /** The counter that a missing claim needs, so that new snapshots sort last. */
+  /** The counter to use when recreating a missing claim, so that new snapshots sort last. */
   private missingCounter = 1
   private failure: IoError | null = null
   private timer: Timer | null = null
@@ -105,7 +116,7 @@ export class BucketOwnership {
     this.timer?.cancel()
   }
 
-  /** Records this broker's last changes in the generation, if that is possible within a second. Call it before a shutdown. */
+  /** Raises the generation to cover this broker's latest changes, waiting at most a second. Call it before shutdown. */
   flush(done: () => void): void {
     const { image, world } = this.deps
     if (!this.mayWrite || (this.changedGeneration ?? 0) < this.bucketGeneration) return done()
@@ -116,12 +127,12 @@ export class BucketOwnership {
     })
   }
 
-  /** This broker has changed the bucket, so its next check raises the generation. */
+  /** Notes that this broker has changed the bucket, so that the next check raises the generation. */
   bucketChanged(): void {
     this.changedGeneration = tierGeneration(this.deps.image)
   }
 
-  /** Null if this broker may write an object. */
+  /** Returns why this broker may not write an object, or null if it may. */
   writeError(key: string): IoError | null {
     if (this.mayWrite) return null
     const isFull = this.failure?.code === 'EOTHER' && this.holds(this.removalLease)
@@ -129,7 +140,7 @@ export class BucketOwnership {
     return new IoError(code, key, this.problem ?? 'the ownership of the bucket is not confirmed yet')
   }
 
-  /** Null if this broker may remove an object. */
+  /** Returns why this broker may not remove an object, or null if it may. */
   removalError(key: string): IoError | null {
     return this.state === 'unconfirmed' && this.holds(this.removalLease) ? null : this.writeError(key)
   }
@@ -143,7 +154,10 @@ export class BucketOwnership {
     return this.state === 'owned'
   }
 
-  /** Why writes are refused, and what to do. Null if they are not, and before the first check has ended. */
+  /**
+   * Explains why writes are refused and what to do. It is null if writes are allowed, or the first check has not
+   * finished.
+   */
   get problem(): string | null {
     const { store, image } = this.deps
     return ownershipProblem(this.state, { store, image, failure: this.failure, missingCounter: this.missingCounter })
@@ -162,7 +176,8 @@ export class BucketOwnership {
     if (!this.hasHeartbeat) return proceed(null)
     const key = heartbeatKey(token)
     const corrupt = `${key} is corrupt; remove it, unless the controllers were restored from a backup`
-    // Only a listing proves that the heartbeat is gone, so one follows a failure.
+    // If this read fails, the next check starts with a listing, because only a listing can prove that the heartbeat is
+    // gone.
     this.hasHeartbeat = false
     store.get(
       key,
@@ -175,10 +190,10 @@ export class BucketOwnership {
     )
   }
 
-  /** Ends the check unless the cluster is the current owner. */
+  /** Lists the bucket's owners. Calls `next` if this cluster is the current owner, and otherwise ends the check. */
   private list(token: Uuid, next: (confirmation: Confirmation) => void): void {
     const { store, world } = this.deps
-    // Read first, because a listing may lack a claim that is recorded while it runs.
+    // Read the claim before listing, because the listing may miss a claim that is recorded while it runs.
     const claim = this.deps.image.tierClaim
     const requestedUs = world.clock.monotonicUs()
     listAll(
@@ -199,7 +214,10 @@ export class BucketOwnership {
     )
   }
 
-  /** `heartbeat` was read before the listing. */
+  /**
+   * Compares the metadata's generation with the heartbeat's, and grants a lease unless it is behind. `heartbeat` must
+   * be read before the listing.
+   */
   private compare(listed: Confirmation, heartbeat: Heartbeat | null): void {
     const { image, world, leaseMs } = this.deps
     if (heartbeat === null && this.hasHeartbeat) return this.check()
@@ -209,7 +227,8 @@ export class BucketOwnership {
     this.bucketGeneration = Math.max(this.bucketGeneration, heartbeat?.generation ?? 0)
     if (this.isBehind) return this.catchUp()
     this.refusal = null
-    // A restore learns from the heartbeats how long to wait.
+    // Base the removal lease on the length announced in the heartbeat, because a restore uses that to decide how long
+    // to wait.
     const announcedMs = (heartbeat ?? listed.owner.legacyHeartbeats.at(-1))?.leaseMs ?? 0
     const removalUs = Math.min(leaseMs, announcedMs) * 1000 * REMOVAL_LEASE_SHARE
     const isRecent = heartbeat !== null && Math.abs(world.clock.wallMs() - heartbeat.wallMs) < leaseMs / 3
@@ -225,7 +244,8 @@ export class BucketOwnership {
           return this.fail(error)
         }
         if (isRecent) return this.grant(listed)
-        // The response to the heartbeat may have come long after a restore saw it.
+        // List again, and limit the lease by the heartbeat's send time. Its response may have arrived long after a
+        // restore saw it.
         this.list(listed.owner.token, (again) => this.grant(again, sentUs + (leaseMs * 1000) / 3))
       })
     })
@@ -249,7 +269,10 @@ export class BucketOwnership {
     return true
   }
 
-  /** The operator has removed the heartbeat. New points must not continue those of the history that this cluster has lost. */
+  /**
+   * Lifts the fence after the operator has removed the heartbeat. New restore points must not build on those from the
+   * history that this cluster has lost.
+   */
   private liftFence(listed: Confirmation): void {
     const proceed = this.step<Pick<ObjectPage, 'objects'>>(({ objects }) => {
       if (parsePointListing(objects).some(({ owner }) => owner.token === listed.owner.token))
@@ -264,7 +287,10 @@ export class BucketOwnership {
     return tierGeneration(this.deps.image) < this.bucketGeneration
   }
 
-  /** Only the controller can tell a broker that lags from a cluster that has lost metadata. Generation 0 is never accepted. */
+  /**
+   * Catches up with the controller, to tell whether this broker is merely lagging or the cluster has lost metadata.
+   * Proposing generation 0 changes nothing, because it is never accepted.
+   */
   private catchUp(): void {
     const lagging = 'its metadata is behind that of the bucket, and no controller responds'
     this.controller.proposeGeneration(0, (error) => {
@@ -275,7 +301,10 @@ export class BucketOwnership {
     })
   }
 
-  /** Raises the generation if this broker has changed the bucket in the current one. Heartbeats go on without a controller. */
+  /**
+   * Raises the generation if this broker has changed the bucket since it was last raised. Continues even if no
+   * controller responds, so that heartbeats do not stop.
+   */
   private raiseGeneration(next: () => void): void {
     const { image, world, leaseMs } = this.deps
     const generation = tierGeneration(image)
@@ -303,7 +332,7 @@ export class BucketOwnership {
     this.owner = owner
     this.failure = null
     this.lease = { claim, endsUs: Math.min(askedUs, latestStartUs) + leaseMs * 1000 }
-    // Brokers that check at the same moment would each write a heartbeat.
+    // Add jitter, because brokers that check at the same moment would each write a heartbeat.
     const share = 0.35 + 0.1 * (this.jitter.uint32() / 2 ** 32)
     this.timer = world.timers.after(Math.ceil(leaseMs * share) * 1000, () => this.check())
   }
@@ -325,7 +354,10 @@ export class BucketOwnership {
     )
   }
 
-  /** The object precedes the decision, so no broker depends on this one to complete its claim. */
+  /**
+   * Writes a claim object and then proposes it to the controller. In this order, other brokers can complete the claim
+   * if this one dies.
+   */
   private writeClaim(owner: Owner): void {
     const { store, world } = this.deps
     const claim = randomUuid(world.random)
@@ -360,11 +392,12 @@ export class BucketOwnership {
     this.refusal = refusal
     this.lease = this.removalLease = null
     if (isNew) this.deps.world.log.error({ problem: this.problem }, 'this cluster does not own its bucket')
-    // A restore makes the bucket this cluster's own, with a new claim.
+    // Keep checking unless this cluster was superseded, because a restore into this cluster can still make it the
+    // owner.
     this.checkAfter(refusal === 'superseded' ? Infinity : RETRY_MS)
   }
 
-  /** Continues the check with the result of a call, or ends it with the call's error. */
+  /** Returns a callback that passes a call's result to `next`, or fails the check with its error. */
   private step<T>(next: (value: T) => void): ObjectDone<T> {
     return (error, value) => {
       if (this.isStopped) return

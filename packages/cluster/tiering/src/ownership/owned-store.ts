@@ -4,14 +4,14 @@ import { parseObjectKey, parseObjectName } from '../format/keys.ts'
 import type { BucketOwnership, OwnershipDeps } from './bucket-ownership.ts'
 
 /**
- * A store that changes nothing unless the cluster owns the bucket, and its metadata is not older than the bucket. Its listings leave out
- * held objects, so that no sweep removes them.
+ * Wraps a store so that it allows changes only while the cluster owns the bucket and its metadata is up to date.
+ * Listings omit objects that the metadata protects with a hold, so that no sweep removes them.
  */
 export function ownedStore({ store, world, image }: OwnershipDeps, ownership: BucketOwnership): ObjectStore {
   let isClosed = false
   const refuse = (error: IoError | null, done: ObjectDone<void>): ObjectCall | null =>
     error && world.timers.after(0, () => (isClosed ? undefined : done(error)))
-  // A call that has failed may have changed the bucket, too.
+  // Count failed calls as changes too, because they may still have taken effect.
   const tracked =
     (done: ObjectDone<void>): ObjectDone<void> =>
     (error) => {
@@ -38,7 +38,7 @@ export function ownedStore({ store, world, image }: OwnershipDeps, ownership: Bu
   }
 }
 
-/** The objects of a deleted topic need no protection. */
+/** Whether a hold in the metadata protects this object from sweeps. Objects of deleted topics are never held. */
 function isHeld(image: OwnershipDeps['image'], key: string): boolean {
   const object = parseObjectKey(key)
   const origin = object && parseObjectName(object.name)

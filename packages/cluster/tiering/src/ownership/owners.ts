@@ -5,7 +5,7 @@ export const OWNERS_PREFIX = 'owners/'
 
 const KEY = /^owners\/(\d{10})-([\w-]{22})(?:\.(\d+)\.(\d+)|\.([\w-]{22}))$/
 
-/** One incarnation of a cluster. Each restore has a higher counter; of equal counters the higher token wins. */
+/** One incarnation of a cluster. Each restore uses a higher counter. If counters are equal, the higher token wins. */
 export interface Owner {
   readonly counter: number
   readonly token: Uuid
@@ -15,7 +15,7 @@ export interface Owner {
 export interface LegacyHeartbeat {
   readonly key: string
   readonly wallMs: number
-  /** For how long that broker writes without confirming its ownership again. */
+  /** How long the broker keeps writing without confirming its ownership again. */
   readonly leaseMs: number
 }
 
@@ -25,7 +25,7 @@ export interface ListedOwner extends Owner {
   readonly legacyHeartbeats: readonly LegacyHeartbeat[]
 }
 
-/** Sorts in the order of precedence. */
+/** Formats an owner so that names sort by precedence. */
 export function ownerName({ counter, token }: Owner): string {
   return `${String(counter).padStart(10, '0')}-${token}`
 }

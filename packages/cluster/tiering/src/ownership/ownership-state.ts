@@ -5,8 +5,12 @@ import { heartbeatKey } from './heartbeat.ts'
 import { claimKey } from './owners.ts'
 
 /**
- * Only `owned` allows writes. `foreign`: the bucket has another cluster's data. `superseded`: another cluster was restored from it.
- * `missing`: the bucket lacks the claim that the metadata names. `outdated`: the metadata is older than the bucket.
+ * The states of bucket ownership. Only `owned` allows writes.
+ *
+ * - `foreign`: the bucket has another cluster's data.
+ * - `superseded`: another cluster was restored from the bucket.
+ * - `missing`: the bucket lacks the claim that the metadata names.
+ * - `outdated`: the metadata is older than the bucket.
  */
 export const OWNERSHIP_STATES = [
   'unconfirmed',

@@ -3,7 +3,7 @@ import type { TierHead } from '@millrace/metadata'
 import type { OffsetRange } from '../upload/task.ts'
 import type { Extent, LogBounds } from './format.ts'
 
-/** What a leader notes about a partition at a cut. */
+/** The state of a partition that its leader records at a cut, the instant that a restore point captures. */
 export interface LogSummary extends LogBounds {
   readonly leaderEpoch: number
   /** The last leader epochs of the log, oldest first. */
@@ -12,7 +12,7 @@ export interface LogSummary extends LogBounds {
   readonly purgedEnd: number
   readonly localBytes: number
   readonly isCompacted: boolean
-  /** Brokers of Millrace 0.1 leave it out. */
+  /** Whether the partition is tiered. Millrace 0.1 brokers omit this field. */
   readonly isTiered?: boolean
 }
 
@@ -22,16 +22,25 @@ export interface LogRange extends OffsetRange {
   readonly partition: number
 }
 
-/** What the taker of restore points asks of each broker, in this order. A call that rejects drops the cut. */
+/**
+ * The calls that the broker taking a restore point makes to every broker, in this order. If any call rejects, the cut
+ * is abandoned.
+ */
 export interface CutCalls {
-  /** Returns a fingerprint of the offsets of the covered partitions that the broker leads. */
+  /** Returns a fingerprint of the offsets of all backed-up partitions that the broker leads. */
   prepare(request: { coversAll: boolean }): Promise<string>
-  /** Stops their high watermarks and notes them. Returns the number of notes. */
+  /**
+   * Freezes and records the high watermarks of the backed-up partitions that the broker leads. Returns the number of
+   * partitions.
+   */
   hold(request: { cut: Uuid; coversAll: boolean }): Promise<number>
-  /** Rejects if the hold has expired. */
+  /** Lets the high watermarks advance again. Rejects if the hold has already expired. */
   release(request: { cut: Uuid }): Promise<void>
   notes(request: { cut: Uuid; from: number; below: number }): Promise<readonly LogSummary[]>
-  /** Reads ranges into a pack in memory until it is full. Returns one extent for each range that it has begun. */
+  /**
+   * Reads ranges into an in-memory pack until it is full. Returns one extent for each range that was at least partly
+   * read.
+   */
   fill(request: { cut: Uuid; pack: string; ranges: readonly LogRange[] }): Promise<readonly Extent[]>
   store(request: { cut: Uuid; pack: string; key: string }): Promise<void>
   /** Ends the hold if necessary, and unpins the logs. */

@@ -1,11 +1,15 @@
-// A chain is the extents of one log. Every decision here only drops extents; the holes are then uploaded from the leader's log.
+// A chain is the list of uploaded extents of one log. The functions here only decide which extents to drop. The
+// resulting holes are then uploaded again from the leader's log.
 import { LIMITS } from '@millrace/base'
 import { totalSpanBytes } from '../format/manifest.ts'
 import type { LogSummary, LogRange } from './calls.ts'
 import type { Extent } from './format.ts'
 
 const MERGED_EXTENTS = 8
-/** A merge puts each byte into an extent that is at least this many times as large, which bounds how often it is uploaded. */
+/**
+ * Extents are merged only if the result is at least this many times as large as each of them. This bounds how often a
+ * byte is uploaded.
+ */
 const MERGE_GROWTH = 4
 
 /** The end of a log or of a part of it. */
@@ -15,8 +19,11 @@ export interface LogEnd {
 }
 
 /**
- * The extents that a new point takes over. `sparsePacks` have mostly garbage, so their extents are moved. `source` is the end of the log
- * from which an unfinished chain was uploaded: such a chain may end before all leader epochs of the note.
+ * Returns the extents that a new restore point can reuse. Extents in `sparsePacks`, which are mostly garbage, are
+ * dropped and uploaded again.
+ *
+ * `source` is the log end at the time an unfinished chain was uploaded. It is needed because such a chain may end
+ * before all leader epochs listed in `note`.
  */
 export function keptExtents(
   chain: readonly Extent[],
@@ -27,19 +34,21 @@ export function keptExtents(
   const isSameHistory = isPrefix(live.at(-1), note) || isPrefix(source, note)
   if (live.length > 0 && !isSameHistory) return []
   if (totalSpanBytes(live) > 2 * note.localBytes) return []
-  // Moving an extent of the purged part moves all earlier ones, too.
+  // Uploading an extent below `purgedEnd` again forces the same for all earlier extents, so do it only if that part is
+  // small.
   const isPurged = ({ baseOffset }: Extent): boolean => baseOffset < note.purgedEnd
   const hasSmallBase = totalSpanBytes(live.filter(isPurged)) <= LIMITS.packBytes
   const kept = live
     .slice(0, mergeStart(live, note))
     .filter((extent) => !sparsePacks.has(extent.pack) || (isPurged(extent) && !hasSmallBase))
-  // An earlier extent may have a value whose tombstone the log no longer has, or a transaction whose marker it no longer has.
+  // Drop all extents before a hole in the purged part. They may hold a value whose tombstone, or a transaction whose
+  // marker, the log no longer has.
   const purgedHole = missingRanges(kept, note).findLast(({ from }) => from < note.purgedEnd)
   const result = purgedHole === undefined ? kept : kept.filter(({ baseOffset }) => baseOffset >= purgedHole.below)
   return result.length === chain.length ? chain : result
 }
 
-/** The holes of a chain, up to the cut. */
+/** Returns the offset ranges up to the cut that the chain does not cover. */
 export function missingRanges(chain: readonly Extent[], note: LogSummary): LogRange[] {
   const { topicId, partition } = note
   const ranges: LogRange[] = []
@@ -56,22 +65,27 @@ export function withExtent(chain: readonly Extent[], extent: Extent): readonly E
   return chain.toSpliced(chain.findLastIndex(({ baseOffset }) => baseOffset < extent.baseOffset) + 1, 0, extent)
 }
 
-/** Its epoch is undefined if the note does not reach back that far. */
+/**
+ * Pairs an end offset with its leader epoch. The epoch is undefined if the summary's epochs do not go back that far.
+ */
 export function logEnd({ epochs }: LogSummary, endOffset: number): LogEnd {
   return { endOffset, lastEpoch: epochs.findLast(({ startOffset }) => startOffset < endOffset)?.epoch }
 }
 
-/** Two logs with a record of the same leader epoch at the same offset are equal below it (KIP-101). */
+/**
+ * Whether a log that ends at `end` is a prefix of the summarized log. Two logs with the same leader epoch at an offset
+ * are equal below it (KIP-101).
+ */
 function isPrefix(end: LogEnd | undefined, note: LogSummary): boolean {
   if (end?.lastEpoch === undefined) return false
   return end.endOffset <= note.endOffset && logEnd(note, end.endOffset).lastEpoch === end.lastEpoch
 }
 
-/** The index from which small extents are uploaded again together with the new records. */
+/** Returns the index from which small extents are merged, by uploading them again with the new records. */
 function mergeStart(chain: readonly Extent[], note: LogSummary): number {
   let start = chain.length
   if (chain.at(-1)?.endOffset === note.endOffset) return start
-  // Logs that are written alike must not all merge at the same point.
+  // Vary the threshold by partition, so that logs with similar traffic do not all merge in the same restore point.
   const minCount = MERGED_EXTENTS + ((note.topicId.charCodeAt(1) + note.partition) % MERGED_EXTENTS)
   for (let at = chain.length - 1, total = 0, largest = 0; at >= 0; at--) {
     const { bytes, baseOffset } = chain[at] as Extent

@@ -8,12 +8,15 @@ import { listPoints, loadPoint } from './reader.ts'
 
 const ITEMS_PER_STEP = 2000
 
-/** What the kept points of one owner refer to. A point has only what its predecessor has and new objects, so the oldest one suffices. */
+/**
+ * The objects that one owner's retained restore points refer to. Each point uses only its predecessor's objects and new
+ * ones, so reading the oldest point is enough.
+ */
 export interface References {
   readonly owner: Owner
-  /** That of the oldest kept point. */
+  /** The sequence number of the oldest retained point. */
   readonly sequence: number
-  /** Its packs and its base. */
+  /** The names of the oldest retained point's packs and base. */
   readonly names: ReadonlySet<string>
   /** Its heads, by `partitionIdKey`. */
   readonly heads: ReadonlyMap<string, TierHead>
@@ -24,18 +27,19 @@ export interface References {
 export interface ExpiryOptions {
   readonly owner: Owner
   readonly retentionMs: number
-  /** Whether the store has no room for new points, so that those from before a restore get no more time. */
+  /** Whether the store is too full for new points. If so, points from before a restore get no extended retention. */
   readonly isStoreFull?: boolean
-  /** Negative for a time that is certainly in the future. */
+  /** Returns the age of a wall time, which is negative if the time is certainly in the future. */
   ageMs(wallMs: number): number
 }
 
 /**
- * A point expires when its successor is older than the retention, so the state at any time within the retention can be restored, and the
- * newest point stays. A point that is dated in the future expires with its successor.
+ * Counts the expired restore points. A point expires when its successor is older than the retention period. So any time
+ * within that period can be restored, and the newest point always stays. A point dated in the future expires with its
+ * successor.
  *
- * The points of earlier owners stay until the first one of this owner is that old. A restore thus leaves time to choose
- * another point, whatever the date and the settings of the new cluster are.
+ * Points of earlier owners stay until this owner's first point is older than the retention period. That leaves time to
+ * choose another point after a restore, whatever the new cluster's clock and settings are.
  */
 function expiredCount(points: readonly ListedPoint[], options: ExpiryOptions): number {
   let oldestKept = points[0]
@@ -45,16 +49,20 @@ function expiredCount(points: readonly ListedPoint[], options: ExpiryOptions): n
     if (ageMs > options.retentionMs) oldestKept = point
     else if (ageMs >= 0) break
   }
-  // Two takers can write the same sequence, and the next point may continue either.
+  // Keep all points with this sequence number. Two brokers can write the same number, and the next point may build on
+  // either.
   const isTwin = ({ owner, sequence }: ListedPoint): boolean =>
     sequence === oldestKept?.sequence && ownerName(owner) === ownerName(oldestKept.owner)
   return Math.max(0, points.findIndex(isTwin))
 }
 
-/** Removes the expired points, and then the objects that only they referred to. It writes nothing, so it frees a full store. */
+/**
+ * Removes the expired points, and then the objects that only they referred to. It writes nothing, so it works on a full
+ * store.
+ */
 export async function expirePoints(bucket: Bucket, options: ExpiryOptions): Promise<readonly References[]> {
   const { token, counter } = options.owner
-  // The objects of an unrelated cluster may have been copied here.
+  // Consider only this cluster and its predecessors, because an unrelated cluster's objects may have been copied here.
   const isOurs = ({ owner }: { owner: Owner }): boolean => owner.token === token || owner.counter < counter
   const points = (await listPoints(bucket)).filter(isOurs)
   await mapConcurrently(points.splice(0, expiredCount(points, options)), ({ key }) => bucket.remove(key))
@@ -82,14 +90,16 @@ export async function removeData(
   }
 }
 
-/** One head for each owner whose points refer to the topic's remote tier. */
+/** Returns the partition's oldest retained head for each owner whose points refer to the topic's remote tier. */
 export function oldestHeads(kept: readonly References[], partition: { topicId: Uuid; partition: number }): TierHead[] {
   return kept
     .filter(({ tieredTopics }) => tieredTopics.has(partition.topicId))
     .map(({ heads }) => heads.get(partitionIdKey(partition)) ?? NO_TIER_HEAD)
 }
 
-/** Rejects if a point cannot be read: without evidence nothing is garbage. */
+/**
+ * Reads what the points refer to. Rejects if a point is unreadable, because no object can then be proven to be garbage.
+ */
 async function readReferences(bucket: Bucket, points: readonly ListedPoint[]): Promise<References> {
   const { owner, sequence } = points[0] as ListedPoint
   const names = new Set<string>()

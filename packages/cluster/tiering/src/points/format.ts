@@ -1,4 +1,5 @@
-// A point is stored as its difference from a base, and a base as its difference from nothing.
+// A restore point is stored as a delta against a base object. A base uses the same format, as a delta against an empty
+// catalog.
 import { type Steps, toChunks, type Uuid } from '@millrace/base'
 import { partitionIdKey, type TierHead } from '@millrace/metadata'
 import { type Frame, FrameFormat, jsonArrays, parseJson } from '../format/frames.ts'
@@ -12,17 +13,23 @@ export interface Extent {
   readonly endOffset: number
   /** The leader epoch of the last batch. */
   readonly lastEpoch: number
-  /** CRC-32C. Unlike that of a batch, it covers offsets and leader epochs. */
+  /** The extent's CRC-32C. Unlike a batch's CRC, it also covers offsets and leader epochs. */
   readonly checksum: number
 }
 
-/** The offsets of a partition at a cut. They take precedence over the point's metadata, which is a moment younger. */
+/**
+ * The offsets of a partition at a cut. They take precedence over the point's metadata, which is captured slightly
+ * later.
+ */
 export interface LogBounds {
   readonly topicId: Uuid
   readonly partition: number
   /** The log start offset that clients saw. */
   readonly startOffset: number
-  /** Packs have the records from here on, and the remote tier has the earlier ones. No open transaction has records there. */
+  /**
+   * The offset from which records are stored in packs. Earlier records are in the remote tier, and none of them belongs
+   * to an open transaction.
+   */
   readonly tailOffset: number
   /** The high watermark. */
   readonly endOffset: number
@@ -33,11 +40,11 @@ export interface LogBounds {
 export interface SavedLog extends LogBounds {
   /** The size of the extents. */
   readonly bytes: number
-  /** In the order of their offsets. The first one may begin below `tailOffset`. */
+  /** The extents, in offset order. The first may begin below `tailOffset`. */
   readonly extents: readonly Extent[]
 }
 
-/** The large parts of a point. */
+/** The bulk of a restore point: its metadata and its logs. */
 export interface Catalog {
   /** The parts of a metadata snapshot. */
   readonly imageParts: readonly Uint8Array[]
@@ -47,9 +54,9 @@ export interface Catalog {
 
 export interface PointHeader {
   readonly base: { readonly name: string; readonly bytes: number } | null
-  /** The retention of topics without settings of their own, which may come from the nodes' properties. */
+  /** The default retention settings for topics. They are saved because they may come from the nodes' properties. */
   readonly retention: Readonly<Record<string, string>>
-  /** For each topic, also a deleted one, the sequence of the last point that refers to its remote tier. */
+  /** The sequence number of the last point that refers to each topic's remote tier. Deleted topics are included. */
   readonly tieredTopics: Readonly<Record<Uuid, number>>
 }
 
@@ -62,7 +69,7 @@ const LOGS_PER_STEP = 2000
 export const POINT_FRAMES = new FrameFormat('restore point', KINDS)
 
 type ExtentRow = [pack: string, at: number, bytes: number, base: number, end: number, epoch: number, checksum: number]
-/** A slice of the extents that the log has in the base. */
+/** A reference to a range of the log's extents in the base object. */
 type SliceRow = [from: number, below: number]
 type LogRow = [Uuid, number, start: number, tail: number, end: number, TierHead | null, (ExtentRow | SliceRow)[]]
 
@@ -90,7 +97,7 @@ export function encodePoint(header: PointHeader, catalog: Catalog, base: Catalog
   return POINT_FRAMES.encode(frames())
 }
 
-/** Throws `IoError` EIO if the header is corrupt, and `MillraceError` if a newer release wrote it. */
+/** Decodes a point's header. Throws `IoError` EIO if it is corrupt, and `MillraceError` if a newer release wrote it. */
 export function decodeHeader(bytes: Uint8Array, key: string): PointHeader {
   const [first] = POINT_FRAMES.decode(bytes, key)
   const { format, ...header } = (first?.[0] === 'header' ? parseJson(first[1]) : {}) as PointHeader & { format: number }
@@ -98,7 +105,7 @@ export function decodeHeader(bytes: Uint8Array, key: string): PointHeader {
   return header
 }
 
-/** Throws `IoError` EIO if the object is corrupt. */
+/** Decodes a catalog that is stored as a delta against `base`. Throws `IoError` EIO if the object is corrupt. */
 export function* decodeCatalog(bytes: Uint8Array, key: string, base: Catalog): Steps<Catalog> {
   const imageParts: Uint8Array[] = []
   const logs = new Map<string, SavedLog>()

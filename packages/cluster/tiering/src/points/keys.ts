@@ -8,20 +8,20 @@ export const DATA_PREFIX = 'points/data/'
 const POINT_KEY = /^points\/(\d{10})-([\w-]{22})-(\d{12})-(\d+)-[0-9a-f]{16}\.point$/
 const DATA_KEY = /^points\/data\/(\d{10})-([\w-]{22})\/((\d+)-[0-9a-f]{16}\.(?:pack|base))$/
 
-/** A restore point with what its key says. */
+/** A listed restore point, with the fields parsed from its key. */
 export interface ListedPoint extends ObjectEntry {
   readonly owner: Owner
-  /** One more than that of the point which it continues. Each owner begins at 1. */
+  /** The point's sequence number, one higher than its predecessor's. Each owner starts at 1. */
   readonly sequence: number
   /** The wall time of the cut. */
   readonly takenMs: number
 }
 
-/** A pack or a base with what its key says. */
+/** A listed pack or base, with the fields parsed from its key. */
 export interface ListedData extends ObjectEntry {
   readonly owner: Owner
   readonly name: string
-  /** That of the point for which it was written. */
+  /** The sequence number of the point for which the object was written. */
   readonly sequence: number
 }
 
@@ -37,7 +37,10 @@ export function newDataName(kind: 'pack' | 'base', sequence: number, random: Ran
   return `${sequence}-${randomHex(random)}.${kind}`
 }
 
-/** The points of an owner refer only to its own prefix, whose key has the empty name. */
+/**
+ * Returns the key of a pack or base. An empty name gives the owner's prefix, which holds all data objects of that
+ * owner's points.
+ */
 export function dataKey(owner: Owner, name: string): string {
   return `${DATA_PREFIX}${ownerName(owner)}/${name}`
 }
@@ -53,7 +56,7 @@ export function parsePointListing(objects: readonly ObjectEntry[]): ListedPoint[
   return points.sort((a, b) => (a.key < b.key ? -1 : 1))
 }
 
-/** Null for an object of another program. */
+/** Parses the key of a pack or base. Returns null for an object written by another program. */
 export function parseData({ key, bytes }: ObjectEntry): ListedData | null {
   const [, counter, token, name = '', sequence] = DATA_KEY.exec(key) ?? []
   if (token === undefined) return null

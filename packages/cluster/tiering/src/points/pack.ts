@@ -3,13 +3,16 @@ import { baseOffset, batchBytes, continueCrc32c, encodeGap, isGap, leaderEpoch, 
 import type { LogRange } from './calls.ts'
 import type { Extent } from './format.ts'
 
-/** Builds a pack: the batches of many logs, one extent after another. The points have its index and checksums. */
+/**
+ * Builds a pack: the batches of many logs, one extent after another. Its index and checksums are stored in the restore
+ * points.
+ */
 export class PackWriter {
   private bytes = 0
   private readonly name: string
   private buffer: Uint8Array
 
-  /** It overwrites `buffer`, and replaces it if it is too small. */
+  /** The writer overwrites `buffer`, and allocates a larger one if needed. */
   constructor(name: string, buffer: Uint8Array = new Uint8Array(0)) {
     this.name = name
     this.buffer = buffer
@@ -19,7 +22,10 @@ export class PackWriter {
     return this.buffer.subarray(0, this.bytes)
   }
 
-  /** Adds ranges until the pack is full, and returns an extent for each one that it has begun. `read` gives the first batches of a range. */
+  /**
+   * Adds ranges until the pack is full, and returns an extent for each range that was at least partly added. `read`
+   * returns the first batches of a range.
+   */
   async fill(
     ranges: readonly LogRange[],
     read: (range: LogRange) => Promise<readonly Uint8Array[]>,
@@ -38,7 +44,10 @@ export class PackWriter {
     return extents
   }
 
-  /** Copies whole batches to the end of the last extent, or into a new one for null. A gap is shortened to end at `below`. */
+  /**
+   * Appends whole batches to the last extent, or starts a new one if `extent` is null. A gap batch is shortened to end
+   * at `below`.
+   */
   private append(extent: Extent | null, parts: readonly Uint8Array[], below: number): Extent {
     const start = this.bytes
     for (const part of parts) this.copy(part)
@@ -65,7 +74,8 @@ export class PackWriter {
 
   private copy(part: Uint8Array): void {
     if (this.bytes + part.length > this.buffer.length) {
-      // Copying a large pack would block the broker, so it gets its full size early. Unused pages take no memory.
+      // Grow to the full pack size early, because copying a large buffer would block the broker. Untouched pages use no
+      // memory.
       const needed = this.bytes + part.length
       const fullBytes = needed > LIMITS.packBytes / 16 ? LIMITS.packBytes : 0
       const larger = new Uint8Array(Math.ceil(1.5 * Math.max(needed, fullBytes)))

@@ -17,20 +17,22 @@ import { dataKey, type ListedPoint, POINTS_PREFIX, parsePointListing } from './k
 const MAX_DOWNLOADS = 16
 const LOGS_PER_STEP = 1000
 
-/** The cluster at one instant. */
+/** A restore point: the state of the cluster at one instant. */
 export interface RestorePoint extends ListedPoint, Pick<PointHeader, 'retention'> {
   readonly image: ClusterImage
   /** All partitions of the covered topics. */
   readonly logs: readonly SavedLog[]
 }
 
-/** Whole batches that continue a log. Its first batch may begin below `tailOffset`, if it contains that offset. */
+/**
+ * The next whole batches of a saved log. The log's first batch may begin below `tailOffset` if it contains that offset.
+ */
 export interface SavedBatches {
   readonly log: SavedLog
   readonly batches: Uint8Array
 }
 
-/** Learns of an extent that is skipped because it is missing or corrupt. */
+/** Called for each extent that is skipped because it is missing or corrupt. */
 export type DamageHandler = (log: SavedLog, extent: Extent, problem: string) => void
 
 export interface StoredPoint {
@@ -45,12 +47,15 @@ interface Cursor {
   readonly extent: Extent
 }
 
-/** From the oldest to the newest, by owner and sequence. */
+/** Lists the restore points from oldest to newest, by owner and sequence number. */
 export async function listPoints(bucket: Bucket): Promise<ListedPoint[]> {
   return parsePointListing((await bucket.list({ prefix: POINTS_PREFIX, delimited: true })).objects)
 }
 
-/** Rejects with `IoError` EIO or ENOENT if the point is damaged, and with `MillraceError` if a newer release wrote it. */
+/**
+ * Reads a restore point. Rejects with `IoError` EIO or ENOENT if it is damaged, and with `MillraceError` if a newer
+ * release wrote it.
+ */
 export async function openPoint(bucket: Bucket, listed: ListedPoint): Promise<RestorePoint> {
   const { header, catalog } = await loadPoint(bucket, listed)
   const image = await bucket.runInTurns(loadImage(catalog, listed.key))
@@ -85,7 +90,7 @@ function* loadImage({ imageParts }: Catalog, key: string): Steps<ClusterImage> {
   }
 }
 
-/** Describes the packs of these logs that a listing shows to be missing or truncated. It does not check the remote tier. */
+/** Lists the bucket and reports any missing or truncated packs of these logs. It does not check the remote tier. */
 export async function checkPoint(
   bucket: Bucket,
   { owner, logs }: Pick<RestorePoint, 'owner' | 'logs'>,
@@ -103,7 +108,10 @@ export async function checkPoint(
   return [...damage]
 }
 
-/** Reads the logs from `tailOffset` to `endOffset`, interleaved and each in order. Without `onDamage`, it throws `IoError` EIO or ENOENT at a damaged pack. */
+/**
+ * Reads the logs from `tailOffset` to `endOffset`. Different logs are interleaved, but each is in order. A damaged pack
+ * throws `IoError` EIO or ENOENT, unless `onDamage` is given.
+ */
 export async function* readLogs(
   bucket: Bucket,
   { owner, onDamage }: Pick<RestorePoint, 'owner'> & { readonly onDamage?: DamageHandler | undefined },
@@ -132,7 +140,7 @@ export async function* readLogs(
         }),
       (error: unknown) => cursors.flatMap((cursor) => skip(cursor, error)),
     )
-    // The error is thrown when it is this download's turn.
+    // Prevent an unhandled rejection. The error is thrown later, when this download is awaited.
     result.catch(() => undefined)
     downloads.push({ bytes, result })
     while (isBusy()) yield* (await downloads.shift()?.result) ?? []
@@ -140,7 +148,10 @@ export async function* readLogs(
   for (const { result } of downloads) yield* await result
 }
 
-/** Reads a pack when all its logs have reached it. Only if no pack is ready, as after extents were rewritten, is one read in several parts. */
+/**
+ * Orders the reads so that each pack is read once, when all its logs have reached it. If no pack is ready, which can
+ * happen after extents were rewritten, a pack is read in several parts.
+ */
 function* readOrder(logs: readonly SavedLog[]): Iterable<readonly [string, readonly Cursor[]]> {
   const unreached = new Map<string, number>()
   for (const { extents } of logs) for (const { pack } of extents) unreached.set(pack, (unreached.get(pack) ?? 0) + 1)
@@ -165,7 +176,7 @@ function* readOrder(logs: readonly SavedLog[]): Iterable<readonly [string, reado
   }
 }
 
-/** Checks the extent at the start of `bytes`, and drops what is below the log's tail. */
+/** Verifies the extent at the start of `bytes`, and drops the batches below the log's `tailOffset`. */
 function verify({ log, extent }: Cursor, bytes: Uint8Array, key: string): SavedBatches {
   if (crc32c(bytes, 0, extent.bytes) >>> 0 !== extent.checksum)
     throw new IoError('EIO', key, `the checksum of the pack does not match at byte ${extent.at}`)

@@ -11,13 +11,16 @@ export interface PackUpload {
   readonly writer: PointWriter
   readonly brokerId: number
   readonly cut: Uuid
-  /** Throws if the cut is to be dropped before this range. */
+  /** Called before each range is uploaded. Throws if the cut must be abandoned. */
   check(next: LogRange): void
-  /** An extent with so many bytes and offsets is in the bucket. */
+  /** Called when an extent has been stored, with its size in bytes and in offsets. */
   stored(bytes: number, offsets: number): void
 }
 
-/** Has the broker fill one pack after another, and store several at a time. It settles only when no pack is on its way. */
+/**
+ * Makes a broker fill packs one at a time and upload several concurrently. The promise settles only once no upload is
+ * in flight.
+ */
 export async function uploadRanges(upload: PackUpload, planned: readonly LogRange[]): Promise<void> {
   const { call, writer, brokerId, cut } = upload
   const rest = [...planned]
@@ -31,7 +34,7 @@ export async function uploadRanges(upload: PackUpload, planned: readonly LogRang
       const last = { ...(ranges[extents.length - 1] as LogRange), from: (extents.at(-1) as Extent).endOffset }
       rest.splice(0, extents.length, ...(last.from < last.below ? [last] : []))
       const store = call(brokerId, 'store', { cut, pack, key }).then(() => record(upload, ranges, extents))
-      // The error is thrown when it is this pack's turn.
+      // Prevent an unhandled rejection. The error is thrown later, when this upload is awaited.
       store.catch(() => undefined)
       if (stores.push(store) >= LIMITS.uploads) await stores.shift()
     }

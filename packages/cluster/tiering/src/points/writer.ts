@@ -21,7 +21,7 @@ import { listPoints, loadPoint } from './reader.ts'
 const LOGS_PER_STEP = 500
 /** A pack is sparse if less than this share of it is in use. */
 const SPARSE_SHARE = 1 / 4
-/** Limits what one point uploads besides new records. */
+/** The maximum number of sparse packs to rewrite per restore point, which bounds the extra upload. */
 const MAX_SPARSE_PACKS = 256
 
 /** A consistent cut with its metadata. */
@@ -31,25 +31,31 @@ export interface PointContent extends Pick<PointHeader, 'retention'> {
   readonly imageParts: Iterable<Uint8Array>
 }
 
-/** Ranges that share packs, in the order of their upload. */
+/** The ranges to upload, in order. Ranges in the same list share packs. */
 export interface UploadPlan {
-  /** Small logs come first, so that few logs can be deleted or moved while they wait. */
+  /**
+   * The ranges with new records. Small logs come first, so that few logs are still waiting when one is deleted or
+   * moved.
+   */
   readonly fresh: readonly LogRange[]
-  /** Old records get packs of their own, which would otherwise soon be sparse again. */
+  /**
+   * The ranges with old records. They get separate packs, because packs shared with new records would soon be sparse
+   * again.
+   */
   readonly moved: readonly LogRange[]
 }
 
-/** Writes the points of one owner. Extents that were uploaded for a dropped cut serve the next one. */
+/** Writes the restore points of one owner. Extents uploaded for an abandoned cut are reused for the next. */
 export class PointWriter {
   readonly owner: Owner
   private readonly bucket: Bucket
   private readonly world: Pick<World, 'random' | 'log'>
-  /** Of the next point; 0 while the newest one has to be read. */
+  /** The sequence number of the next point, or 0 until the newest point has been read. */
   private sequence = 0
   private previous: ListedPoint | null = null
   private header = EMPTY_HEADER
   private base = EMPTY_CATALOG
-  /** The size of the points that were written since their base. */
+  /** The total size of the points written since the current base. */
   private deltaBytes = 0
   /** By `partitionIdKey`. Their extents are in the bucket, but may have holes. */
   private logs = new Map<string, SavedLog>()
@@ -64,7 +70,7 @@ export class PointWriter {
     this.owner = owner
   }
 
-  /** Null if there is none, or it is known to be damaged. */
+  /** The newest point, or null if there is none or it is known to be damaged. */
   get newest(): ListedPoint | null {
     return this.previous
   }
@@ -74,7 +80,9 @@ export class PointWriter {
     return this.logBytes
   }
 
-  /** Continues the newest point in the bucket, unless it does so already. */
+  /**
+   * Loads the newest point in the bucket, so that the next point builds on it. Does nothing if it is already loaded.
+   */
   async open(): Promise<void> {
     if (this.sequence > 0) return
     const points = await this.list()
@@ -88,7 +96,10 @@ export class PointWriter {
     this.sequence = (points.at(-1)?.sequence ?? 0) + 1
   }
 
-  /** Compares the extents with a listing. Those of missing, truncated and sparse packs are uploaded again for the next point. */
+  /**
+   * Checks the extents against a bucket listing. Extents in missing, truncated or sparse packs are uploaded again for
+   * the next point.
+   */
   async verify(): Promise<void> {
     const prefix = dataKey(this.owner, '')
     const sizes = new Map<string, number>()
@@ -113,14 +124,14 @@ export class PointWriter {
     )
   }
 
-  /** The newest point or its base may be damaged, so the next point needs neither. */
+  /** Makes the next point independent of the newest point and its base, because they may be damaged. */
   distrustNewest(): void {
     this.previous = null
     this.header = { ...this.header, base: null }
     this.base = EMPTY_CATALOG
   }
 
-  /** Decides what the leader that took these notes has to upload. */
+  /** Decides what a leader must upload, from its summaries of its logs. */
   *plan(notes: readonly LogSummary[]): Steps<UploadPlan> {
     const { sparsePacks, sources } = this
     const [small, compacted, others, moved]: [LogRange[], LogRange[], LogRange[], LogRange[]] = [[], [], [], []]
@@ -145,7 +156,7 @@ export class PointWriter {
     return { pack, key: dataKey(this.owner, pack) }
   }
 
-  /** The extent is in the bucket. */
+  /** Records an extent that has been uploaded. */
   add(range: LogRange, extent: Extent): void {
     const key = partitionIdKey(range)
     const log = this.logs.get(key) as SavedLog
@@ -165,7 +176,7 @@ export class PointWriter {
       this.assemble(content, points[0]?.sequence ?? 0),
     )
     if (this.deltaBytes > (this.header.base?.bytes ?? LIMITS.unbasedPointBytes)) await this.writeBase(catalog)
-    // If the write fails, it may still land.
+    // Update the header before the write, because even a failed write may reach the bucket.
     this.header = { base: this.header.base, retention, tieredTopics }
     const key = newPointKey({ owner, sequence, takenMs }, this.world.random)
     const bytes = await this.upload(key, encodePoint(this.header, catalog, this.base))
@@ -175,7 +186,7 @@ export class PointWriter {
     return (this.previous = { key, bytes, owner, sequence, takenMs })
   }
 
-  /** Frees space in a full store: removes the packs of dropped cuts that the next point would not use. */
+  /** Frees space in a full store by removing packs from abandoned cuts that the next point would not use. */
   async removeAbandoned(isCovered: (topicId: Uuid) => boolean): Promise<void> {
     for (const [key, { topicId }] of this.logs) if (!isCovered(topicId)) this.logs.delete(key)
     const used = await this.bucket.runInTurns(this.usedBytes())
@@ -191,7 +202,10 @@ export class PointWriter {
     return (await listPoints(this.bucket)).filter(({ owner }) => ownerName(owner) === ownerName(this.owner))
   }
 
-  /** Returns false if the point is damaged. Garbage collection relies on each point using only the objects of its direct predecessor. */
+  /**
+   * Loads a point, or returns false if it is damaged. Only the newest point's objects are reused, because garbage
+   * collection assumes that a point builds on its direct predecessor.
+   */
   private async load(point: ListedPoint, newest: ListedPoint | undefined): Promise<boolean> {
     try {
       const { header, base, catalog } = await loadPoint(this.bucket, point)
@@ -232,7 +246,7 @@ export class PointWriter {
     return bytes
   }
 
-  /** Also forgets the logs that the cut does not have. */
+  /** Builds the catalog of a point, and forgets the logs that are not part of the cut. */
   private *assemble(
     content: PointContent,
     oldestSequence: number,
@@ -245,7 +259,8 @@ export class PointWriter {
       const key = partitionIdKey(note)
       const log = this.logs.get(key) as SavedLog
       assert(missingRanges(log.extents, note).length === 0, 'a restore point lacks records of its cut')
-      // An undelete reuses the prefix, so no purge may run there even if the point has nothing in it.
+      // Protect a tiered topic's prefix from purging even if the point has no objects there, because an undelete reuses
+      // the prefix.
       if (log.head !== null || note.isTiered === true) tieredTopics[log.topicId] = this.sequence
       logBytes += log.bytes
       next.set(key, log)
@@ -261,7 +276,7 @@ export class PointWriter {
     return { catalog: { imageParts, logs }, tieredTopics, logBytes }
   }
 
-  /** Returns the names of their packs. */
+  /** Drops the extents whose packs are missing or truncated, and returns the names of those packs. */
   private *dropLostExtents(sizes: ReadonlyMap<string, number>): Steps<Set<string>> {
     const lost = new Set<string>()
     const isStored = ({ pack, at, bytes }: Extent): boolean => at + bytes <= (sizes.get(pack) ?? 0)

@@ -18,7 +18,10 @@ export interface SegmentPart {
   readonly index: SegmentIndex
 }
 
-/** Finds the way from a head through manifest, page and index to the blocks of a segment. Each object is checked against what refers to it. */
+/**
+ * Locates the blocks of a remote segment by following a head through its manifest, page and index. Each object is
+ * validated against the one that refers to it.
+ */
 export class Catalog {
   private readonly store: ObjectStore
   private readonly manifests: ManifestCache
@@ -31,8 +34,8 @@ export class Catalog {
   }
 
   /**
-   * Runs a task with the current manifest. A newer head does not interrupt it, since the records of a segment never change. It starts again
-   * only if an object is gone that the newer head may have dropped.
+   * Runs a task with the current manifest. A new head does not interrupt it, because segments never change. The task
+   * restarts only if an object is missing and a newer head may have dropped it.
    */
   *withSpans<T>(log: RemoteLog, task: (spans: Spans) => Task<T>): Task<T> {
     for (;;) {
@@ -86,7 +89,10 @@ export class Catalog {
     return splitBatches(yield* this.download(log, { segment, index: index.slice(block, block + 1) }))
   }
 
-  /** The chunk with the first batch that ends above the offset. A chunk has the blocks that begin in the same stretch of their segment. */
+  /**
+   * Finds the chunk with the first batch that ends above the offset. A chunk consists of the blocks that start in the
+   * same byte range of a segment.
+   */
   *chunkAt(log: RemoteLog, offset: number): Task<SegmentPart> {
     const { segment, index } = yield* this.withSpans(log, (spans) => this.segmentAt(log, spans, offset))
     const size = LIMITS.remoteChunkBytes

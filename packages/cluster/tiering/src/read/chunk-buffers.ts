@@ -1,6 +1,9 @@
 import { LIMITS } from '@millrace/base'
 
-/** Chunks end between blocks, so their sizes differ. A new buffer is larger by this factor, so that later chunks fit, too. */
+/**
+ * New buffers are oversized by this factor so that later chunks fit too. Chunks end at block boundaries, so their sizes
+ * vary.
+ */
 const HEADROOM = 33 / 32
 /** A buffer exceeds its chunk by this factor at most. */
 const MAX_OVERSIZE = 4 / 3
@@ -8,15 +11,15 @@ const MAX_OVERSIZE = 4 / 3
 const FREE_SHARE = 1 / 4
 
 /**
- * The memory into which chunks are downloaded. A chunk lives long enough that only a full garbage collection frees it, so without reuse a
- * replay causes one for about every 50 MB.
+ * A pool of buffers for chunk downloads. Chunks live so long that only a full garbage collection frees them. Without
+ * reuse, reading a backlog would trigger one about every 50 MB.
  */
 export class ChunkBuffers {
-  /** Oldest first. */
+  /** The free buffers, oldest first. */
   private readonly free = new Set<ArrayBufferLike>()
   private freeBytes = 0
 
-  /** The content is arbitrary. A buffer that is never released is left to the garbage collector. */
+  /** Returns an uninitialized buffer. If it is never released, the garbage collector frees it. */
   take(bytes: number): Uint8Array {
     let best: ArrayBufferLike | null = null
     for (const buffer of this.free)
@@ -26,7 +29,7 @@ export class ChunkBuffers {
     return Buffer.from(best, 0, bytes)
   }
 
-  /** Takes back a result of `take` that nothing reads or writes any more. */
+  /** Returns a buffer to the pool. Nothing may read or write it afterwards. */
   release({ buffer }: Uint8Array): void {
     this.freeBytes += buffer.byteLength
     for (const oldest of this.free) {

@@ -12,40 +12,44 @@ const CHUNK_OBJECT_BYTES = 1024
 export interface Chunk extends SegmentPart {
   readonly log: RemoteLog
   readonly demand: Demand
-  /** The lowest offset that leads to this chunk. It is below the first batch if a hole precedes that. */
+  /** The lowest offset that maps to this chunk. It is below the first batch if the log has a hole there. */
   from: number
   readonly endOffset: number
   readonly bytes: number
-  /** Another chunk reuses the memory after an eviction, so readers copy from it. */
+  /**
+   * The chunk's bytes, or null if they are not in memory. Readers must copy them, because the buffer is reused after
+   * eviction.
+   */
   content: Uint8Array | null
   file: ChunkFile | null
   /** Where the last read ended; -1 before the first one. */
   readEnd: number
   /** Whether the current reader has caused read-ahead. */
   hasReadAhead: boolean
-  /** Whether a reader has found it missing, and not read it since. */
+  /** Whether a reader missed this chunk in the cache and has not read it yet. */
   isAwaited: boolean
 }
 
 /**
- * Decides where chunks are. A chunk is queued, then downloaded into memory, and then copied to disk in the background. It can be read from either,
- * so reads do not depend on the disk. When all space is taken by chunks that readers wait for, further downloads wait.
+ * Caches chunks in memory and on disk. A chunk is queued, downloaded into memory, and then copied to disk in the
+ * background. Either copy can serve reads, so reads do not depend on the disk. Downloads wait while all space is taken
+ * by chunks that readers still need.
  */
 export class ChunkCache {
-  /** In the order of their arrival. */
+  /** The chunks waiting to be downloaded, in order of arrival. */
   readonly queued = new Set<Chunk>()
   memoryBytes = 0
   private readonly clock: Clock
   private readonly files: ChunkFiles
-  /** In the order of their offsets. */
+  /** The chunks of each log, in offset order. */
   private readonly byLog = new Map<RemoteLog, Chunk[]>()
-  /** These three have the least recently used chunk first. */
+  /** This set and the next two are in LRU order, least recently used first. */
   private readonly all = new Set<Chunk>()
   private readonly inMemory = new Set<Chunk>()
   private readonly onDisk = new Set<Chunk>()
   private readonly unwritten = new Set<Chunk>()
   private readonly buffers = new ChunkBuffers()
-  /** The content that is being copied to disk. It is not reused before that has ended. */
+  /** The buffer that is being copied to disk. It must not be reused until the copy ends. */
   private writing: Uint8Array | null = null
   private indexBytes = 0
 
@@ -64,7 +68,7 @@ export class ChunkCache {
     return chunk !== undefined && chunk.from <= offset ? chunk : null
   }
 
-  /** Queues the chunk that the lookup of `offset` has found, unless it is known. */
+  /** Queues the chunk that was found for `offset`, unless the cache already has it. */
   add(found: SegmentPart & Pick<Chunk, 'log' | 'demand'>, offset: number): void {
     const { log, index } = found
     const endOffset = index.offsetOf(index.blocks)
@@ -90,8 +94,8 @@ export class ChunkCache {
   }
 
   /**
-   * Takes a chunk from the queue and returns the memory for its download; `completeDownload` must follow. Null if there is no room even after
-   * evicting chunks of less worth.
+   * Dequeues a chunk and returns a buffer for its download, which must end with `completeDownload`. Returns null if
+   * there is no room even after evicting chunks of lower priority.
    */
   admit(chunk: Chunk, priority: number): Uint8Array | null {
     const nowUs = this.clock.monotonicUs()
@@ -105,7 +109,10 @@ export class ChunkCache {
     return this.buffers.take(chunk.bytes)
   }
 
-  /** A download has ended. Without content the chunk is queued again, and its memory is not reused, because the store may still write to it. */
+  /**
+   * Finishes a download. If it failed (`content` is null), the chunk is queued again. Its buffer is then not reused,
+   * because the store may still write to it.
+   */
   completeDownload(chunk: Chunk, content: Uint8Array | null): void {
     if (content !== null && this.all.has(chunk)) {
       chunk.content = content
@@ -140,7 +147,8 @@ export class ChunkCache {
     for (const chunk of this.queued) if (chunk.demand.isAbandoned(nowUs)) this.remove(chunk)
     for (const [log, chunks] of this.byLog) {
       const { logStart, localStart } = log.bounds()
-      // A chunk may reach into the local log. If tiered storage was disabled, another object will have those records.
+      // If no offset is remote-only, drop even chunks that overlap the local log. Tiered storage may have been
+      // disabled, and their records would later get new objects.
       const count = log.isOver() || logStart >= localStart ? chunks.length : findChunkIndex(chunks, logStart)
       for (const chunk of chunks.slice(0, count).toReversed()) this.remove(chunk)
     }
@@ -208,7 +216,10 @@ function findChunkIndex(chunks: readonly Chunk[], offset: number): number {
   return firstIndex(chunks.length, (at) => (chunks[at] as Chunk).endOffset > offset)
 }
 
-/** The chunks of lowest priority that together have `bytes`; null if those that are worth less than `below` are too few. */
+/**
+ * Picks the lowest-priority chunks to evict in order to free `bytes`. Returns null if the chunks with a priority under
+ * `below` are not enough.
+ */
 function selectVictims(
   chunks: ReadonlySet<Chunk>,
   { bytes, below }: { bytes: number; below: number },

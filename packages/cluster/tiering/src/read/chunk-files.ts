@@ -4,15 +4,15 @@ import { call, runTask, type Task, TaskQueue } from './tasks.ts'
 /** The disk is left alone for this long after a failure. */
 const PAUSE_US = 10_000_000
 const READ_TIMEOUT_US = 5_000_000
-/** On a disk that hangs each of them blocks a thread, and the logs need threads too. */
+/** The limit on concurrent reads. On a hung disk each read blocks a thread, and the logs need threads too. */
 const PARALLEL_READS = 2
-/** Beside the reserve, the cache leaves a tenth of its file system free, or this much. */
+/** In addition to the logs' reserve, the cache leaves this much free, or a tenth of a small file system. */
 const HEADROOM_BYTES = 2 ** 30
 
 /** Where the cache keeps its files. */
 export interface DiskCacheOptions {
   readonly directory: string
-  /** It is part of the file names, so that nodes can share the directory. */
+  /** The node ID, which is part of the file names so that nodes can share the directory. */
   readonly nodeId: number
   readonly maxBytes: number
   /** The free space that the logs need. */
@@ -25,14 +25,17 @@ export interface ChunkFile {
 }
 
 export interface ChunkFileEvents {
-  /** `isWritable` or `capacityBytes` may have changed. */
+  /** Called when `isWritable` or `capacityBytes` may have changed. */
   changed(): void
   failed(error: IoError): void
 }
 
-/** The files of the chunk cache. It makes one change at a time, none of them on the event loop, so a slow or hanging disk only stops caching. */
+/**
+ * Manages the files of the chunk cache. Changes are asynchronous and run one at a time, so a slow or hung disk only
+ * stops caching.
+ */
 export class ChunkFiles {
-  /** Without the discarded files, which are removed before the next write. */
+  /** The total size of the files. Discarded files do not count, because they are removed before the next write. */
   bytes = 0
   capacityBytes = 0
   private readonly world: World
@@ -74,7 +77,7 @@ export class ChunkFiles {
     if (this.isWritable) this.change(this.cleanUp(this.options as DiskCacheOptions), () => {})
   }
 
-  /** Only while `isWritable`. The result is null if the disk has no space or fails. */
+  /** Writes a chunk to a new file. Call it only while `isWritable`. The result is null if the disk is full or fails. */
   write(content: Uint8Array, done: (file: ChunkFile | null) => void): void {
     this.change(this.create(this.options as DiskCacheOptions, content), done)
   }
@@ -84,10 +87,10 @@ export class ChunkFiles {
     this.discarded.add(file)
   }
 
-  /** After EAGAIN the disk may still write to `into`. */
+  /** Reads from a cached file. After an EAGAIN error, the disk may still write to `into`. */
   read({ path }: ChunkFile, { at, into }: { at: number; into: Uint8Array }, done: Done<number>): void {
     const reading = this.withFile<number>(path, 'read', (file, ended) => file.read(at, into, ended))
-    // As one call, so that the file is closed also after the deadline.
+    // Run open, read and close as a single call, so that the file is closed even after a timeout.
     this.reads.run(
       call<number>((ended) => runTask(reading, ended)),
       READ_TIMEOUT_US,
@@ -95,10 +98,13 @@ export class ChunkFiles {
     )
   }
 
-  /** Gives up all files for a while. Otherwise a disk that accepts writes and fails reads would take chunks from their readers. */
+  /**
+   * Drops all files and disables the disk cache for a while. Otherwise a disk that accepts writes but fails reads would
+   * keep losing chunks that readers need.
+   */
   fail(error: IoError): void {
     this.capacityBytes = 0
-    // A full disk must get its space back at once.
+    // Do not pause if the disk is full, because the cache must remove its files at once to free space.
     if (error.code !== 'ENOSPC' || this.bytes === 0) this.pausedUntilUs = this.world.clock.monotonicUs() + PAUSE_US
     this.events.failed(error)
     this.events.changed()

@@ -1,22 +1,28 @@
 import { exponentialBackoff, type IoError, LIMITS } from '@millrace/base'
 
 const BACKOFF_US = { first: 100_000, max: 5_000_000 }
-/** Throttling and timeouts are common, so readers learn of them only from this failure in a row on. */
+/** Throttling and timeouts are common, so readers see an error only after this many consecutive failures. */
 const REPORTED_FAILURE = 3
-/** No reader protects a chunk for longer than this many times `LIMITS.remotePinUs`, so that a slow one does not block the others. */
+/**
+ * A reader can pin a chunk for at most this multiple of `LIMITS.remotePinUs`, so that a slow reader does not block
+ * others.
+ */
 export const PIN_PERIODS = 15
 
-/** How much would be lost by evicting a chunk. */
+/** The eviction priorities of chunks. Lower values are evicted first. */
 export const CachePriority = { USED: 0, EXPECTED: 1, PINNED: 2 } as const
 
-/** The interest of readers in a chunk or a lookup, and the failures to satisfy it. Waiting readers keep asking, so nothing has to be released. */
+/**
+ * Tracks whether readers want a chunk or lookup, and the failed attempts to fetch it. Waiting readers keep renewing
+ * their request, so it expires without an explicit release.
+ */
 export class Demand {
-  /** The next read reports it. Readers wait during the rest of the backoff, so that they do not spin. */
+  /** The error for the next read to report. After that, readers wait out the backoff, so that they do not spin. */
   error: IoError | null = null
   failures = 0
   retryUs = Number.NEGATIVE_INFINITY
   private requestedUs = Number.NEGATIVE_INFINITY
-  /** Since when a read is expected; null after one has reached the end. */
+  /** The time since which a read has been expected, or null once a reader has reached the end of the chunk. */
   private sinceUs: number | null
 
   constructor(nowUs: number) {

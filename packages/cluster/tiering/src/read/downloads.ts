@@ -6,11 +6,13 @@ import { Demand, PIN_PERIODS, CachePriority } from './demand.ts'
 import { runTask, TaskQueue } from './tasks.ts'
 import type { ReadCounters, RemoteLog } from './types.ts'
 
-/** Each call of a lookup has the store's deadline, too. */
+/** The timeout for a whole lookup. Each of its store calls also has its own deadline. */
 const LOOKUP_TIMEOUT_US = 120_000_000
-/** The other downloads are kept for readers that wait. */
+/** The fraction of download slots that read-ahead may use. The rest is reserved for waiting readers. */
 const READ_AHEAD_SHARE = 0.75
-/** A reader also occupies its current chunk, and the previous one until that is the least recently used. */
+/**
+ * The chunks that a reader occupies besides its read-ahead: the current chunk, and the previous one until it ages out.
+ */
 const CHUNKS_IN_USE = 2
 
 export interface DownloadDeps {
@@ -31,16 +33,22 @@ interface Lookup {
   isRunning: boolean
 }
 
-/** Brings the chunks that readers ask for into the cache: it looks them up, and downloads them in order, within the limits of rate and memory. */
+/**
+ * Fetches requested chunks into the cache. It locates them and downloads them in order, within the rate and memory
+ * limits.
+ */
 export class Downloads {
   active = 0
   private readonly deps: DownloadDeps
   private readonly tasks: TaskQueue
-  /** By partition and offset. A failed one stays, for its backoff. */
+  /** The lookups, by partition and offset. A failed lookup is kept to remember its backoff. */
   private readonly lookups = new Map<string, Lookup>()
-  /** The logs whose readers are woken at the next sweep. Those that still wait then ask again, which keeps their chunks pinned. */
+  /**
+   * The logs whose readers are woken at the next sweep. Readers that are still waiting then repeat their request, which
+   * keeps their chunks pinned.
+   */
   private readonly asking = new Set<RemoteLog>()
-  /** The logs with sequential readers, and when one last asked. */
+  /** The logs with sequential readers, and the time of their latest request. */
   private readonly competing = new Map<RemoteLog, number>()
   private last = { startUs: Number.NEGATIVE_INFINITY, bytes: 0 }
   private sweepTimer: Timer | null = null
@@ -52,7 +60,10 @@ export class Downloads {
     this.tasks = new TaskQueue(deps.world.timers, { parallel: LIMITS.remoteDownloads, source: deps.url })
   }
 
-  /** Returns the chunk of the offset if it can be read. Otherwise it has it downloaded, and returns the state of that; null if the queue is full. */
+  /**
+   * Returns the chunk for an offset if it is cached. Otherwise requests its download and returns the pending `Demand`,
+   * or null if the queue is full.
+   */
   request(log: RemoteLog, offset: number): Chunk | Demand | null {
     const { nowUs } = this
     this.asking.add(log)
@@ -69,7 +80,7 @@ export class Downloads {
     return demand
   }
 
-  /** Keeps within the log's share of the cache, because further chunks would be evicted before they are read. */
+  /** Reads ahead, but only within the log's share of the cache. More chunks would be evicted before they are read. */
   readAhead(log: RemoteLog, from: number): void {
     this.competing.set(log, this.nowUs)
     const bytes = Math.max(LIMITS.remoteChunkMemoryBytes, this.deps.files.capacityBytes)
@@ -77,7 +88,7 @@ export class Downloads {
     this.queue(log, from, Math.min(LIMITS.remoteReadAheadChunks, share - CHUNKS_IN_USE))
   }
 
-  /** Queues `count` chunks from the offset on, also across segments. */
+  /** Queues `count` chunks starting at the offset, continuing into later segments if needed. */
   private queue(log: RemoteLog, from: number, count: number): void {
     const { head, localStart } = log.bounds()
     for (let offset = from, left = count; left > 0 && offset < Math.min(localStart, head?.endOffset ?? 0); left--) {
@@ -88,7 +99,7 @@ export class Downloads {
     }
   }
 
-  /** Begins what has become possible, in a turn of its own. */
+  /** Schedules a later turn that starts any downloads that have become possible. */
   update(atUs: number = this.nowUs): void {
     if (this.isStopped || (this.alarm !== null && this.alarm.atUs <= atUs)) return
     this.alarm?.timer.cancel()
@@ -100,7 +111,10 @@ export class Downloads {
     this.alarm = { timer, atUs }
   }
 
-  /** Counts bytes that another component downloads. Returns false, and counts nothing, while the rate is used up. */
+  /**
+   * Charges another component's download to the rate limit. Returns false, and charges nothing, while the limit is
+   * exhausted.
+   */
   admit(bytes: number): boolean {
     if (this.nowUs < this.dueUs) return false
     this.last = { startUs: this.nowUs, bytes }
@@ -123,7 +137,7 @@ export class Downloads {
     return this.deps.world.clock.monotonicUs()
   }
 
-  /** `ahead` is the number of chunks to read ahead from there on; 0 for a reader that waits. */
+  /** Looks up the chunk for an offset. `ahead` is the number of chunks to read ahead, or 0 if a reader is waiting. */
   private lookUp(log: RemoteLog, offset: number, ahead: number): Demand | null {
     const { cache, catalog } = this.deps
     const key = `${log.topicId}/${log.partition}/${offset}`
@@ -149,7 +163,7 @@ export class Downloads {
     return demand
   }
 
-  /** Returns false if nothing can begin now. */
+  /** Starts the next download. Returns false if none can start now. */
   private startNext(): boolean {
     const { nowUs } = this
     const chunk = this.nextInQueue(nowUs)
@@ -167,7 +181,10 @@ export class Downloads {
     return true
   }
 
-  /** Waiting readers come first. A failed download is retried only for them. */
+  /**
+   * Picks the next chunk to download. Chunks with waiting readers come first, and only those are retried after a
+   * failure.
+   */
   private nextInQueue(nowUs: number): Chunk | null {
     let ahead: Chunk | null = null
     for (const chunk of this.deps.cache.queued) {
@@ -194,7 +211,9 @@ export class Downloads {
     })
   }
 
-  /** It is no failure if the offsets below `endOffset` were deleted meanwhile. */
+  /**
+   * Handles a failed download or lookup. It is not reported if the offsets below `endOffset` were deleted meanwhile.
+   */
   private failed({ log, demand }: Pick<Chunk, 'log' | 'demand'>, endOffset: number, error: IoError): void {
     demand.failed(error, this.nowUs)
     if (!log.isOver() && endOffset > log.bounds().logStart) this.deps.failed(log, error)

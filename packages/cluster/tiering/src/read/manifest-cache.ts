@@ -4,14 +4,14 @@ import { decodeManifest, decodePage } from '../format/manifest.ts'
 import type { Manifest, RemoteSegment, TieredPartition } from '../format/types.ts'
 import { ObjectCache } from './object-cache.ts'
 
-/** The memory of a decoded entry. */
+/** The estimated memory of one decoded manifest entry. */
 const SPAN_BYTES = 256
 
 type Listing = Manifest | readonly RemoteSegment[]
 
 /**
- * The manifests and pages that a broker has used recently, up to `LIMITS.remoteIndexBytes`. Callbacks run within the call if the object is
- * cached. The store must have deadlines.
+ * Caches recently used manifests and pages, up to `LIMITS.remoteIndexBytes`. On a cache hit, the callback runs
+ * synchronously. The store's calls must have deadlines.
  */
 export class ManifestCache {
   private readonly cache: ObjectCache<Listing>

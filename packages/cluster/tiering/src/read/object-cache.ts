@@ -1,17 +1,20 @@
 import { type ByteRange, type Done, IoError, LIMITS, type ObjectStore } from '@millrace/base'
 
-/** What an entry costs besides its value. */
+/** The memory overhead of a cache entry, excluding its value. */
 const ENTRY_BYTES = 400
 
 /** How to get a value that is not cached. */
 export interface CachedObject<T> {
   readonly key: string
   readonly range: ByteRange | null
-  /** Throws `IoError`. */
+  /** Decodes the downloaded object. Throws `IoError` if it is invalid. */
   decode(bytes: Uint8Array): T
 }
 
-/** Decoded objects, which never change. All who wait for one share its download. The least recently used ones are evicted, but never the newest. */
+/**
+ * An LRU cache of decoded, immutable objects. Concurrent requests for an object share one download. The newest entry is
+ * never evicted.
+ */
 export class ObjectCache<T> {
   private readonly store: ObjectStore
   private readonly sizeOf: (value: T) => number
@@ -24,7 +27,7 @@ export class ObjectCache<T> {
     this.sizeOf = sizeOf
   }
 
-  /** Calls `done` within the call if the value is cached. Errors are not cached. */
+  /** Gets an object, calling `done` synchronously on a cache hit. Errors are not cached. */
   get(object: CachedObject<T>, done: Done<T>): void {
     const { key } = object
     const cached = this.values.get(key)

@@ -11,9 +11,9 @@ import { blocksFor, holeSlice, pendingSlice, sliceBatches } from './slices.ts'
 import { type Task, TaskQueue } from './tasks.ts'
 import type { ReadCounters, ReadStatus, RemoteLog, RemoteRead, RemoteSlice } from './types.ts'
 
-/** Below the request timeout of clients, whose connection waits for the search. */
+/** The search timeout is below the clients' request timeout, because a search blocks its connection. */
 const SEARCH_TIMEOUT_US = 10_000_000
-/** For searches whose callers can do without the result. */
+/** The shorter timeout for searches whose callers can do without the result. */
 const OPTIONAL_TIMEOUT_US = 2_000_000
 const UNAVAILABLE =
   'cannot read from remote storage: consumers of these records wait; check the bucket and its credentials'
@@ -31,7 +31,7 @@ interface TimeSearch {
 /** What a `RemoteReader` needs. */
 export interface RemoteReaderDeps {
   readonly world: World
-  /** Its calls must have deadlines. */
+  /** The object store, whose calls must have deadlines. */
   readonly store: ObjectStore
   readonly manifests: ManifestCache
   /** The current limit for downloads of chunks. */
@@ -39,8 +39,8 @@ export interface RemoteReaderDeps {
 }
 
 /**
- * Reads the offsets that are only in the bucket, for all partitions of a broker. A read never waits for the bucket: a reader calls `prepare`,
- * and again whenever its log is woken, until that returns true.
+ * Reads the records that are only in the bucket, for all partitions of a broker. A read never waits for the bucket.
+ * Instead, a reader calls `prepare` each time its log is woken, until that returns true.
  */
 export class RemoteReader {
   private readonly world: World
@@ -52,7 +52,10 @@ export class RemoteReader {
   private readonly searches: TaskQueue
   private readonly epochSearches: TaskQueue
   private readonly background: TaskQueue
-  /** Some clients repeat a whole request if the search of one partition times out. With these results, each attempt gets further. */
+  /**
+   * The last timestamp search of each partition. Some clients retry a whole request if one partition times out, and
+   * these cached results let each retry get further.
+   */
   private readonly lastSearches = new WeakMap<RemoteLog, TimeSearch>()
   private readonly counters: ReadCounters = {
     servedBytes: 0,
@@ -86,12 +89,12 @@ export class RemoteReader {
     this.background = new TaskQueue(world.timers, { ...options, parallel: 1, draw: new Draw(world.random) })
   }
 
-  /** Removes the files that an earlier process has left there, and begins to cache on disk. */
+  /** Enables the disk cache, after removing any files left by an earlier process. */
   useDisk(options: DiskCacheOptions): void {
     this.files.start(options)
   }
 
-  /** Counts the download of a restore toward the broker's rate. Returns false if it has to wait and ask again. */
+  /** Charges a restore's download to the broker's rate limit. Returns false if the caller must wait and try again. */
   admitDownload(bytes: number): boolean {
     return this.downloads.admit(bytes)
   }
@@ -106,7 +109,10 @@ export class RemoteReader {
     return { ...counters, ...sizes, activeDownloads: downloads.active, queuedDownloads: cache.queued.size }
   }
 
-  /** Has the records at the offset downloaded, and pins them for a while. Returns whether `read` has a result now: records or an error. */
+  /**
+   * Requests the download of the records at the offset, and pins them for a while. Returns whether `read` now has a
+   * result, either records or an error.
+   */
   prepare(log: RemoteLog, offset: number): boolean {
     if (offset >= (log.bounds().head?.endOffset ?? 0)) return true
     const found = this.downloads.request(log, offset)
@@ -114,8 +120,9 @@ export class RemoteReader {
   }
 
   /**
-   * Returns the result if it is in memory; otherwise returns null and calls `done` later. The offset must be from the log start up to the local
-   * start. After EAGAIN a disk may still write to the memory of the read.
+   * Returns the records if they are in memory. Otherwise returns null and calls `done` later. The offset must be
+   * between the log start and the local log start. After an EAGAIN error, the disk may still write to the read's
+   * buffer.
    */
   read(log: RemoteLog, read: RemoteRead, done: Done<RemoteSlice>): RemoteSlice | null {
     const { offset } = read
@@ -195,7 +202,7 @@ export class RemoteReader {
     const finish = (): RemoteSlice => this.served(chunk, read, sliceBatches(blocks, into, read))
     this.cache.touch(chunk)
     if (chunk.content !== null) {
-      // A copy, because the chunk may be evicted before the client has its response.
+      // Copy the bytes, because the chunk may be evicted before the response is sent.
       into.set(chunk.content.subarray(at, at + bytes))
       return finish()
     }
@@ -211,7 +218,10 @@ export class RemoteReader {
     return null
   }
 
-  /** A reader is sequential if it continues an earlier read, or reaches the end of the chunk. */
+  /**
+   * Accounts for a completed read, and reads ahead if it was sequential: it continued an earlier read or reached the
+   * end of the chunk.
+   */
   private served(chunk: Chunk, { offset, below }: { offset: number; below: number }, slice: RemoteSlice): RemoteSlice {
     this.counters.servedBytes += slice.bytes
     this.counters[chunk.isAwaited ? 'cacheMisses' : 'cacheHits']++

@@ -19,7 +19,7 @@ import type { RemoteLog, RemoteSlice } from './types.ts'
 type Span = ManifestPage | RemoteSegment
 type Hit = TimestampHit | null
 
-/** One search of the offsets that are only in the bucket. It downloads single blocks, and leaves the chunk cache alone. */
+/** A search among the records that are only in the bucket. It downloads single blocks and bypasses the chunk cache. */
 export class RemoteSearch {
   private readonly catalog: Catalog
   private readonly compute: Compute
@@ -112,7 +112,10 @@ export class RemoteSearch {
     return max < 0 ? null : yield* this.findFirst(spans, Math.max(max, minTimestamp))
   }
 
-  /** Only a span in which the log starts must be opened, because its newest record may be deleted. */
+  /**
+   * Finds the max timestamp of the spans. Only the span that contains the log start must be read, because its newest
+   * record may be deleted.
+   */
   private *findMaxTimestamp(spans: readonly Span[], minTimestamp: number): Task<number> {
     let max = -1
     for (const span of spans.toReversed()) {

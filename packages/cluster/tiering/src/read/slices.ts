@@ -2,7 +2,7 @@ import { baseOffset, batchBytes, encodeGap, isGap, nextOffset, NONE, restOfGap }
 import type { SegmentIndex } from '../format/segment-index.ts'
 import type { RemoteRead, RemoteSlice } from './types.ts'
 
-/** A batch has a 32-bit offset delta. */
+/** The most offsets that one gap batch can span, because its offset delta has 32 bits. */
 const MAX_GAP_OFFSETS = 2 ** 31 - 1
 
 /** The result of a read whose records are not downloaded yet. */
@@ -10,7 +10,7 @@ export function pendingSlice(offset: number): RemoteSlice {
   return { parts: [], bytes: 0, nextOffset: offset, aborted: [], isPending: true }
 }
 
-/** Offsets that neither tier has are a batch without records, as after compaction. */
+/** Represents offsets that are in neither tier as an empty batch, like a gap left by compaction. */
 export function holeSlice(from: number, below: number): RemoteSlice {
   const end = Math.min(below, from + MAX_GAP_OFFSETS)
   const gap = encodeGap({ baseOffset: from, lastOffset: end - 1, leaderEpoch: NONE })

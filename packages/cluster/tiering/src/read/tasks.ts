@@ -3,7 +3,7 @@ import { type Done, type Draw, IoError, LIMITS, type Timer, type Timers } from '
 /** A sequence of asynchronous calls, written without promises so that the simulator can schedule it. A failed call throws its `IoError`. */
 export type Task<T> = Generator<(done: Done<unknown>) => void, T, unknown>
 
-/** Waits for a call, which may also complete at once. */
+/** Waits for a callback-style call, which may complete synchronously. */
 export function* call<T = void>(start: (done: Done<T>) => void): Task<T> {
   return (yield start) as T
 }
@@ -39,15 +39,20 @@ function advance<T>(task: Task<T>, error: IoError | null, value: unknown): Retur
 
 export interface TaskQueueOptions {
   readonly parallel: number
-  /** Errors name it. */
+  /** The name of what the tasks read from, for error messages. */
   readonly source: string
-  /** A deadline is renewed if its task has moved up or begun meanwhile, so a timeout means that the source hangs. */
+  /**
+   * Whether a task's deadline is renewed while the queue makes progress. A timeout then means that the source hangs.
+   */
   readonly renewsDeadline?: boolean
-  /** Makes the order random. Otherwise a caller that always adds more tasks than fit into their deadline would never get the last results. */
+  /**
+   * If set, tasks run in random order. Otherwise a caller that always queues more tasks than can finish in time would
+   * never get the last results.
+   */
   readonly draw?: Draw
 }
 
-/** Runs tasks in their order, a limited number at a time. None begins or ends within `run`. */
+/** Runs tasks in order, with limited concurrency. No task starts or finishes synchronously inside `run`. */
 export class TaskQueue {
   private readonly timers: Timers
   private readonly options: TaskQueueOptions
@@ -62,7 +67,10 @@ export class TaskQueue {
     this.options = options
   }
 
-  /** Fails with EAGAIN if the queue is full, or after `timeoutUs`. A task that has timed out keeps its slot until its current call ends. */
+  /**
+   * Queues a task. Fails with EAGAIN if the queue is full, or after `timeoutUs`. A timed-out task keeps its slot until
+   * its current call ends.
+   */
   run<T>(task: Task<T>, timeoutUs: number, done: Done<T>): void {
     if (this.isStopped) return
     const isFull = this.queued.size >= LIMITS.remoteQueueEntries
@@ -95,7 +103,7 @@ export class TaskQueue {
     setDeadline()
   }
 
-  /** No callback runs afterwards. */
+  /** Stops the queue. No callback runs afterwards. */
   stop(): void {
     this.isStopped = true
     for (const deadline of this.deadlines) deadline.cancel()

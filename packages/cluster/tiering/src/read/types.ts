@@ -2,13 +2,16 @@ import type { TierHead } from '@millrace/metadata'
 import type { AbortedRange } from '../format/segment-index.ts'
 import type { TieredPartition } from '../format/types.ts'
 
-/** A partition during one leader epoch, in which a committed offset always names the same record. Chunks are cached for each such object. */
+/**
+ * A partition during one leader epoch, in which the record at a committed offset never changes. Chunks are cached per
+ * instance.
+ */
 export interface RemoteLog extends TieredPartition {
-  /** The current values. The offsets from `logStart` up to `localStart` are only in the bucket. */
+  /** Returns the current head and offsets. The offsets from `logStart` up to `localStart` are only in the bucket. */
   bounds(): { readonly head: TierHead | null; readonly logStart: number; readonly localStart: number }
   /** Whether the epoch is over, or the replica is gone. */
   isOver(): boolean
-  /** Makes the waiting readers call `prepare` again, but not within this call. */
+  /** Makes the waiting readers call `prepare` again, asynchronously. */
   wake(): void
 }
 
@@ -32,7 +35,7 @@ export interface RemoteSlice {
 
 /** Counts since the start of the broker. */
 export interface ReadCounters {
-  /** The record batches that readers got from the remote tier. */
+  /** The bytes of record batches served from the remote tier. */
   servedBytes: number
   downloadedBytes: number
   downloadedChunks: number
@@ -49,11 +52,11 @@ export interface ReadCounters {
 
 /** The reads from the remote tier on one broker. */
 export interface ReadStatus extends Readonly<ReadCounters> {
-  /** The chunks on disk. */
+  /** The total size of the chunks on disk. */
   readonly cacheBytes: number
   /** `remote.log.cache.bytes`, or less while the disk is short of space or fails. */
   readonly cacheCapacityBytes: number
-  /** The chunks in memory, including those that are being downloaded. */
+  /** The total size of the chunks in memory, including downloads in progress. */
   readonly memoryBytes: number
   readonly activeDownloads: number
   readonly queuedDownloads: number

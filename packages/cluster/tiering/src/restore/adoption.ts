@@ -11,13 +11,13 @@ export interface KnownPartition extends TieredPartition {
   readonly head: TierHead | null
 }
 
-/** What a partition takes over from its prefix. */
+/** The remote data that a restored partition adopts from its prefix in the bucket. */
 export interface Adoption {
-  /** Null if the partition has never been tiered. */
+  /** The new tier head, or null if the partition has never been tiered. */
   readonly head: TierHead | null
-  /** The topic's name in the manifest. That of the prefix may be shortened. */
+  /** The topic's full name from the manifest. The name in the prefix may be shortened. */
   readonly topic: string | null
-  /** The highest leader epoch of which there is evidence. */
+  /** The highest leader epoch found in the snapshot or in any object name. */
   readonly leaderEpoch: number
   readonly lastSegment: RemoteSegment | null
   /** The segments above `version` that are not adopted, but may have been committed. */
@@ -26,10 +26,16 @@ export interface Adoption {
   readonly damage: readonly string[]
 }
 
-/** How far leader epochs and head versions continue above the known ones, since the lost cluster may have used more. */
+/**
+ * A restore skips this many leader epochs and head versions, because the lost cluster may have used higher ones than
+ * the bucket shows.
+ */
 export { RESTORE_GAP }
 
-/** A dry run reads the prefixes of running leaders, which may replace a manifest between the listing and its download. */
+/**
+ * How many times to list a prefix. During a dry run, a live leader may replace a manifest between the listing and its
+ * download.
+ */
 const MAX_LISTINGS = 5
 const NEAR_VERSIONS = 8
 
@@ -44,14 +50,14 @@ interface Candidate extends Stored {
   readonly problem: string | null
 }
 
-/** For a partition of which nothing is in the bucket. */
+/** Returns the adoption for a partition that has nothing in the bucket. */
 export function withoutObjects(known: KnownPartition): Adoption {
   return chooseAdoption(known, [], [])
 }
 
 /**
- * Chooses the newest manifest whose objects are all there. Uploads have only committed records, so it does not matter whether the manifest
- * itself was committed. It lists the prefix and reads manifests and pages, but no segment.
+ * Chooses the newest manifest whose objects all exist. The manifest itself need not have been committed, because only
+ * committed records are uploaded. This lists the prefix and reads manifests and pages, but no segments.
  */
 export async function adopt(bucket: Bucket, known: KnownPartition): Promise<Adoption> {
   let before = ''
@@ -64,7 +70,7 @@ export async function adopt(bucket: Bucket, known: KnownPartition): Promise<Adop
   }
 }
 
-/** What is wrong with the objects of exactly this head, or null. It reads no segment. */
+/** Returns a problem with the objects that this head refers to, or null. It reads no segments. */
 export async function checkTier(bucket: Bucket, partition: TieredPartition, head: TierHead): Promise<string | null> {
   if (head.manifest === null || head.startOffset >= head.endOffset) return null
   const known = { ...partition, head, leaderEpoch: 0 }
@@ -76,8 +82,8 @@ export async function checkTier(bucket: Bucket, partition: TieredPartition, head
 }
 
 /**
- * The intact segments of a head, in order. If its manifest or a page is lost, the nearest manifests of the same owner
- * stand in for it.
+ * Returns a head's intact segments, in order. If its manifest or a page is lost, the same owner's manifests with the
+ * nearest versions are used instead.
  */
 export async function intactSegments(
   bucket: Bucket,
@@ -119,7 +125,7 @@ async function findCandidates(
   const sizes = new Map(objects.map(({ name, bytes }) => [name, bytes]))
   const candidates: Candidate[] = []
   for (const stored of findManifests(objects, known).toReversed()) {
-    // Retries leave several manifests with the same epoch and version.
+    // Stop only at a strictly older manifest, because retries can leave several with the same epoch and version.
     if (candidates.some((one) => one.problem === null && byOrigin(one, stored) < 0)) break
     candidates.push(await examine(bucket, known, { stored, sizes }))
   }
@@ -136,7 +142,7 @@ function isNewer({ leaderEpoch, version }: ParsedName, known: KnownPartition): b
   return leaderEpoch >= known.leaderEpoch && version > (known.head?.version ?? 0)
 }
 
-/** The newest first. */
+/** Sorts objects newest first, by leader epoch and then by version. */
 function byOrigin(one: ParsedName, other: ParsedName): number {
   return other.leaderEpoch - one.leaderEpoch || other.version - one.version
 }
@@ -189,7 +195,10 @@ function chooseAdoption(known: KnownPartition, objects: readonly Stored[], candi
   }
 }
 
-/** Whether `one` has nothing more than `chosen`, or preceded a deletion. It is then a failed attempt, whose objects may be gone. */
+/**
+ * Whether a candidate is a failed attempt whose objects may be gone: it adds nothing to `chosen`, or it predates a
+ * deletion.
+ */
 function isSuperseded(one: Candidate, chosen: Candidate): boolean {
   if (one === chosen || one.manifest === null || chosen.manifest === null) return false
   return (
@@ -202,10 +211,11 @@ function candidateEnd({ manifest }: Candidate): number {
   return manifest?.endOffset ?? 0
 }
 
-/** The version up to which segments that are not adopted are known to be garbage. */
+/** Returns the highest version whose unadopted segments are certainly garbage. */
 function settledVersion({ head }: KnownPartition, chosen: Candidate | null): number {
   if (chosen === null) return head?.manifest === null ? head.version : 0
-  // Another manifest with the same version may be the one that was committed.
+  // Exclude the chosen version unless the head confirms it, because another manifest of that version may have been the
+  // committed one.
   return chosen.name === head?.manifest ? chosen.version : chosen.version - 1
 }
 
@@ -213,7 +223,7 @@ function missingManifest(known: KnownPartition, chosen: Candidate | null, unlist
   const { manifest, version } = known.head ?? NO_TIER_HEAD
   if (chosen === null && manifest !== null)
     return [`${manifest} is missing; it was lost, or the topic's remote data was deleted after the snapshot`]
-  // An upload in progress is only one version ahead of the head.
+  // An upload in progress is at most one version ahead of the head, so later segments imply a lost manifest.
   const inProgress = Math.max(chosen?.version ?? 0, version) + 1
   const hasLater = unlisted.some((one) => one.version > inProgress && isNewer(one, known))
   return hasLater ? [`the manifest of its newest ${pluralize(unlisted.length, 'segment')} is missing`] : []

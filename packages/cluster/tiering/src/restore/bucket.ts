@@ -31,11 +31,14 @@ const PART_BYTES = 4 * 2 ** 20
 /** The newest snapshot that is intact. */
 export interface FoundSnapshot {
   readonly snapshot: ClusterSnapshot | null
-  /** What is wrong with the newer ones. */
+  /** The problems of any newer, damaged snapshots. */
   readonly damage: readonly string[]
 }
 
-/** A store with promises and retries, for snapshots and restores, which are long sequences of calls off the data path. */
+/**
+ * Wraps an object store with promises and retries. It is for snapshots and restores, which make long sequences of calls
+ * off the data path.
+ */
 export class Bucket {
   readonly url: string
   private readonly store: ObjectStore
@@ -43,7 +46,7 @@ export class Bucket {
   private readonly pending = new Set<() => void>()
   private isClosed = false
 
-  /** The calls of `store` have deadlines. */
+  /** The calls of `store` must have deadlines. */
   constructor(store: ObjectStore, world: Pick<World, 'timers'>) {
     this.url = store.url
     this.store = store
@@ -58,7 +61,10 @@ export class Bucket {
     return this.withRetries((done) => this.store.get(key, range, done))
   }
 
-  /** Recycles the bytes if the first attempt succeeds. An attempt that has failed may still be reading them. */
+  /**
+   * Writes an object. The buffer is recycled only if the first attempt succeeds, because a failed attempt may still be
+   * reading it.
+   */
   async put(key: string, bytes: Uint8Array): Promise<void> {
     let attempts = 0
     await this.withRetries<void>((done) => {
@@ -76,7 +82,7 @@ export class Bucket {
     return this.withRetries((done) => this.store.abortUploads(prefix, ageMs, done))
   }
 
-  /** Takes each piece in a turn of its own. It is not retried. */
+  /** Uploads an object, taking one piece per event loop turn. The upload is not retried. */
   upload(key: string, pieces: Iterator<Uint8Array, void>): Promise<void> {
     const source = (done: ObjectDone<readonly Uint8Array[] | null>): void =>
       void this.world.timers.after(0, () => {
@@ -86,7 +92,7 @@ export class Bucket {
     return this.call((done) => this.store.upload(key, source, done))
   }
 
-  /** The current owner is the last one. */
+  /** Lists the bucket's owners, with the current owner last. */
   async owners(): Promise<readonly ListedOwner[]> {
     return ownersIn((await this.list({ prefix: OWNERS_PREFIX })).objects)
   }
@@ -103,7 +109,7 @@ export class Bucket {
     return Math.max(heartbeat?.wallMs ?? 0, legacy?.wallMs ?? 0) || null
   }
 
-  /** From the oldest to the newest. */
+  /** Lists the snapshots from oldest to newest. */
   async snapshots(): Promise<readonly ListedSnapshot[]> {
     return snapshotsIn((await this.list({ prefix: SNAPSHOTS_PREFIX })).objects)
   }
@@ -123,19 +129,19 @@ export class Bucket {
     return this.call((done) => this.world.timers.after(Math.ceil(ms) * 1000, () => done(null)))
   }
 
-  /** Does each step in a turn of its own. */
+  /** Runs each step in a separate event loop turn. */
   runInTurns<T>(steps: Steps<T>): Promise<T> {
     return runStepsAsync(steps, () => this.sleep(0))
   }
 
-  /** Rejects all calls and waits, now and later. The store stays open. */
+  /** Rejects all pending and future calls and sleeps. The underlying store stays open. */
   close(): void {
     this.isClosed = true
     for (const cancel of this.pending) cancel()
     this.pending.clear()
   }
 
-  /** Each part has its own deadline and retries, so these do not limit the size of the object. */
+  /** Downloads an object in parts. Each part has its own deadline and retries, so the object can have any size. */
   async getInParts({ key, bytes }: ObjectEntry): Promise<Uint8Array> {
     const whole = new Uint8Array(bytes)
     for (let at = 0; at < bytes; at += PART_BYTES) {
@@ -156,7 +162,7 @@ export class Bucket {
     return this.call(start)
   }
 
-  /** Makes a promise of a call, which `close` cancels. */
+  /** Wraps a call in a promise. `close` cancels the call. */
   call<T>(start: (done: ObjectDone<T>) => ObjectCall | Timer): Promise<T> {
     return new Promise((resolve, reject) => {
       const closed = (): void => reject(new IoError('ECLOSED', this.url, 'the call was cancelled'))
@@ -175,7 +181,10 @@ export class Bucket {
   }
 }
 
-/** The message of an error that shows an object to be missing or corrupt. Any other error proves nothing, and is thrown again. */
+/**
+ * Returns the error's message if it shows that an object is missing or corrupt. Any other error is rethrown, because it
+ * does not prove damage.
+ */
 export function damageIn(error: unknown): string {
   if (error instanceof IoError && (error.code === 'ENOENT' || error.code === 'EIO')) return error.message
   throw error

@@ -4,15 +4,21 @@ import { claimKey, type Owner, ownerName, OWNERS_PREFIX, ownersIn } from '../own
 import { listPoints } from '../points/reader.ts'
 import type { Bucket } from './bucket.ts'
 
-/** A lease can begin a third of its length after the last heartbeat. */
+/**
+ * How long heartbeats must have stopped, in lease lengths. It exceeds 1 because a lease can begin up to a third of its
+ * length after the last heartbeat.
+ */
 const SILENT_LEASES = 1.5
-/** After a claim, only brokers that were in the middle of a check can write one more heartbeat. */
+/**
+ * How many late heartbeats a takeover tolerates. After the claim, only brokers that were in the middle of a check can
+ * write one more.
+ */
 const MAX_LATE_HEARTBEATS = 10
-/** Assumed for a corrupt heartbeat. */
+/** The lease length to assume if a heartbeat is corrupt. */
 const DEFAULT_LEASE_MS = 60_000
 
 interface SeenHeartbeat {
-  /** Differs for each heartbeat that is written. */
+  /** A value that changes with every heartbeat write. */
   readonly id: string
   readonly leaseMs: number
 }
@@ -46,25 +52,28 @@ export class Takeover {
   }
 
   /**
-   * Resolves when no other cluster begins a write or a removal any more. It can be repeated.
+   * Claims the bucket, and resolves once no other cluster can start a write or removal. It is safe to call again.
    *
    * Writing the claim is not enough:
    * 1. A broker of the old cluster lists the owners, finds its own cluster, and so gets a lease.
    * 2. This cluster writes its claim, and adopts the manifest of a partition.
-   * 3. Under its lease, the old broker replaces that manifest and removes it. The restored head now refers to a missing object.
+   * 3. Under its lease, the old broker replaces that manifest and removes it. The restored head now refers to a missing
+   *    object.
    *
    * A lease needs a recent heartbeat, so all leases have expired once the heartbeats have stopped for `SILENT_LEASES`.
    */
   async claim(attempt: Uuid): Promise<Owner> {
     const { bucket, token } = this.deps
     await this.checkNotOvertaken()
-    // A copy of a bucket may lack the claims, and this cluster's snapshots must still sort last.
+    // Take the snapshots' owners into account too. A copied bucket may lack the claims, and this cluster's snapshots
+    // must still sort last.
     const saved = (await bucket.snapshots()).at(-1)?.owner
     const last = (await bucket.owners()).at(-1)
     const counter =
       Math.max(last?.counter ?? 0, saved?.counter ?? 0, (await listPoints(bucket)).at(-1)?.owner.counter ?? 0) + 1
     await bucket.put(claimKey(last?.token === token ? last : { counter, token }, attempt), new Uint8Array(0))
-    // A cluster whose heartbeats the store refuses is silent, but removes objects until it sees the claim.
+    // Wait for removal leases to expire. A cluster whose heartbeats the store rejects looks silent, but removes objects
+    // until it sees the claim.
     await bucket.sleep(REMOVAL_LEASE_SHARE * longestLeaseMs(await this.otherHeartbeats()))
     for (let late = 0; late < MAX_LATE_HEARTBEATS; late++) {
       await this.confirm()
@@ -98,7 +107,9 @@ export class Takeover {
     )
   }
 
-  /** Waits until the leases of all other clusters have expired. False as soon as one of them writes a heartbeat. */
+  /**
+   * Waits until the leases of all other clusters have expired. Returns false as soon as one of them writes a heartbeat.
+   */
   private async isSilent(): Promise<boolean> {
     const { bucket, clock, progress } = this.deps
     for (let isFirst = true; ; isFirst = false) {

@@ -9,7 +9,7 @@ export type Listed = Pick<Manifest, 'startOffset' | 'pages' | 'segments'>
 
 const NOTHING: Listed = { startOffset: 0, pages: [], segments: [] }
 
-/** Reads a head's manifest. If it is missing or corrupt, that is an error as long as any of its records is retained. */
+/** Reads a head's manifest. A missing or corrupt manifest is an error, unless all its records have been deleted. */
 export function* committedManifest(partition: TieredPartition, head: TierHead): Task<Listed> {
   const name = head.manifest
   if (name === null) return NOTHING

@@ -3,7 +3,7 @@ import { parseObjectKey, parseObjectName, TOPICS_PREFIX } from '../format/keys.t
 import type { TieredPartition } from '../format/types.ts'
 import { perform, type Job, type Task } from './task.ts'
 
-/** By topic ID and partition number. */
+/** Object counts, by topic ID and partition number. */
 type Counts = Map<Uuid, (number | undefined)[]>
 
 /** The number of objects under a partition's prefix, according to a listing that began at `listedUs`. Null if they were not counted. */
@@ -21,13 +21,16 @@ export class Inventory implements Job {
   private listedUs = -Infinity
   private wantedUs = -Infinity
 
-  /** A listing is abandoned after `maxPages`, when it is cheaper to list the prefix of each partition. */
+  /** A listing is abandoned after `maxPages` pages, because listing each partition separately is then cheaper. */
   constructor(clock: Pick<Clock, 'monotonicUs'>, maxPages: () => number) {
     this.clock = clock
     this.maxPages = maxPages
   }
 
-  /** Returns null, and makes this job due, if the last listing began before `sinceUs`. */
+  /**
+   * Returns a partition's object count. If the last listing began before `sinceUs`, it schedules a new one and returns
+   * null.
+   */
   request({ topicId, partition }: TieredPartition, sinceUs: number): PrefixCount | null {
     const { counts, listedUs } = this
     this.wantedUs = Math.max(this.wantedUs, sinceUs)

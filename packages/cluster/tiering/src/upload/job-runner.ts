@@ -12,15 +12,18 @@ import type { Job, Task, TierRequest } from './task.ts'
 
 type PoolName = NonNullable<ReturnType<Job['due']>>
 
-/** Tasks at a time, by what they need. Retries have pools of half the size, so failing partitions cannot occupy those of the others. */
+/**
+ * The number of concurrent tasks in each pool. Retries use separate pools of half the size, so that failing partitions
+ * cannot block healthy ones.
+ */
 const concurrency = (name: PoolName): number =>
   ({ upload: LIMITS.uploads, bucket: 8, cleanup: 8, topicCleanup: 4, controller: 256 })[name]
 const FIRST_BACKOFF_US = 100_000
 
-/** Carries out a request within a deadline. `done` may run within the call. */
+/** Executes a request with a deadline. `done` may be called synchronously. */
 export type Perform = (request: TierRequest, done: ObjectDone<unknown>) => ObjectCall | void
 
-/** Carries out the requests of a job, and learns how its tasks end. */
+/** Executes a job's requests, and is notified of the outcome of its tasks. */
 export interface JobOwner {
   readonly perform: Perform
   ended(failure: string | null): void
@@ -29,7 +32,7 @@ export interface JobOwner {
 /** A job that a runner has accepted. */
 export interface RunningJob {
   readonly job: Job
-  /** Why its last task failed; null if it succeeded, or is no longer needed. */
+  /** Why the job's last task failed, or null if it succeeded or is no longer needed. */
   readonly failure: string | null
   /** Queues a task if the job is due and has none. */
   check(): void
@@ -72,7 +75,7 @@ interface RunDeps {
   backOff(failures: number, run: () => void): Timer
 }
 
-/** Admits a number of runs at a time, in the order of their arrival. */
+/** Limits the number of concurrent tasks, and admits them in order of arrival. */
 class Pool {
   private readonly size: number
   private readonly waiting = new Set<Run>()
@@ -137,7 +140,10 @@ class Run implements RunningJob {
     this.pool?.leave(this)
   }
 
-  /** The job may need something else by now. */
+  /**
+   * Called when the pool grants a slot. It checks again which pool the job needs, because that may have changed during
+   * the wait.
+   */
   admitted(): void {
     this.timer = this.deps.later(() => {
       if (this.neededPool() === this.pool) return this.step(this.job.run(), null, undefined)
@@ -162,7 +168,7 @@ class Run implements RunningJob {
       throw thrown
     }
     if (next.done === true) return this.finish(null)
-    // Each step has its own turn, also if its result was cached.
+    // Run each step in a new event loop turn, even if the result was cached.
     this.call = this.owner.perform(next.value, (failed, value) => {
       if (this.state === 'busy') this.timer = this.deps.later(() => this.step(task, failed, value))
     })

@@ -18,28 +18,31 @@ export interface LocalSegment {
 export interface LeaderPartition {
   readonly id: TieredPartition
   readonly leaderEpoch: number
-  /** `readOnly` is `remote.log.copy.disable`. With `off`, tiered storage was disabled and only sweeps remain. */
+  /**
+   * The tiering mode. `readOnly` corresponds to `remote.log.copy.disable`. `off` means that tiered storage was
+   * disabled, and only sweeps still run.
+   */
   readonly mode: 'copy' | 'readOnly' | 'off'
   readonly random: Pick<Random, 'uint32'>
-  /** It may be stale, but has all commits of earlier epochs. */
+  /** Returns the partition's tier head. It may be stale, but includes all commits from earlier leader epochs. */
   head(): TierHead
   /** The oldest heads that restore points refer to. Their objects must stay, and so must those of all later heads. */
   keptHeads?(): readonly TierHead[]
-  /** Whether this log may be an outdated copy, so that its offsets may yet name other records. */
+  /** Whether this log may be a stale copy, whose records may still be replaced by others at the same offsets. */
   isSuspect(): boolean
   localStart(): number
-  /** Oldest first. The last one is the active segment. */
+  /** Returns the local segments, oldest first. The last is the active segment. */
   segments(): readonly LocalSegment[]
   /** The records below this offset are committed, and so are the markers of their transactions. */
   stableEnd(): number
   retention(): TotalRetention
   /** Where the local log would start under these limits if there were no remote tier. */
   expiredEnd(limits: TotalRetention): number
-  /** The age of a timestamp by the clock for retention. */
+  /** Returns the age of a timestamp, by the clock that retention uses. */
   ageMs(timestamp: number): number
-  /** Whether the broker began with empty disks so recently that nothing but the bucket can reveal a wrong clock. */
+  /** Whether the broker recently started with empty disks, so that only the bucket can reveal a wrong clock. */
   isClockNew(): boolean
-  /** Monotonic. */
+  /** The current time on a monotonic clock. */
   nowUs(): number
 }
 

@@ -7,12 +7,15 @@ import { TierRetention } from './total-retention.ts'
 /** The state machine of one partition's remote tier, for one leader epoch and mode. */
 export interface PartitionTier {
   readonly jobs: readonly Job[]
-  /** The job that a sealed segment makes due. Checking it is cheap. */
+  /** The job that uploads sealed segments. Checking whether it is due is cheap. */
   readonly publisher: Job
   readonly sweeper: Pick<Sweeper, 'sweptUs'>
 }
 
-/** It keeps no state that a successor needs, so it can be dropped at any time. */
+/**
+ * Creates the tiering state machine of a partition. It can be dropped at any time, because the next leader needs none
+ * of its state.
+ */
 export function createPartitionTier(
   led: LeaderPartition,
   deps: SweeperDeps & { readonly events: PublisherEvents },

@@ -9,24 +9,27 @@ import type { Garbage, Sweeper } from './sweeper.ts'
 import { perform, type Job, type OffsetRange, type Task } from './task.ts'
 import type { TierRetention } from './total-retention.ts'
 
-/** Small segments share a manifest and a commit, as many as are uploaded in this time. */
+/** Segments that are uploaded within this time share one manifest and one commit. */
 const LINGER_US = 1_000_000
 const GATHERED_SEGMENTS = 16
 
-/** The successor of a head, while it is being written. */
+/** The next tier head, while it is being prepared. */
 interface Draft {
   readonly base: TierHead
-  /** They are in the bucket, and are kept if a later step fails. */
+  /** The segments uploaded so far. They are reused if a later step fails. */
   readonly segments: RemoteSegment[]
-  /** Set once the manifest is in the bucket. From then on the draft may be committed at any time, and only the head shows whether it was. */
+  /**
+   * The commit to propose, set once the manifest is uploaded. From then on it may take effect at any time, and only the
+   * head shows whether it did.
+   */
   proposal: { readonly commit: TierCommit; readonly replaced: readonly Garbage[] } | null
 }
 
 /** What the publisher reports. */
 export interface PublisherEvents {
-  /** A head with these new segments is committed. */
+  /** Called when a head with these new segments has been committed. */
   published(segments: readonly RemoteSegment[]): void
-  /** The committed manifest lacks these offsets, because the local log no longer had them. */
+  /** Called when a committed manifest skips these offsets, because the local log no longer had them. */
   skipped(hole: OffsetRange): void
 }
 
@@ -75,7 +78,10 @@ export class Publisher implements Job {
     return this.led.head().version === base.version
   }
 
-  /** The rest of the first sealed segment that is not uploaded, if all of it is stable. */
+  /**
+   * Returns the next range to upload: the part of the first sealed segment that is not uploaded yet, provided that all
+   * of it is stable.
+   */
   private nextRange(): OffsetRange | null {
     const { led, draft } = this
     if (led.mode !== 'copy' || led.isSuspect()) return null
@@ -88,7 +94,8 @@ export class Publisher implements Job {
   private *upload(): Task<Draft> {
     const { led } = this
     const draft: Draft = { base: led.head(), segments: [], proposal: null }
-    // If the store has no space for a segment, the retry goes on to the manifest, which frees the expired ones.
+    // Save the draft before uploading. If the store is too full for a segment, the retry then goes on to write the
+    // manifest, which frees the expired segments.
     if (this.retention.isManifestBehind) this.draft = draft
     const untilUs = led.nowUs() + LINGER_US
     for (let range = this.nextRange(); range !== null; range = this.nextRange()) {
@@ -117,8 +124,8 @@ export class Publisher implements Job {
   }
 
   /**
-   * A store that is over its quota refuses even a manifest, so the segments below the committed start offset have to go first. No client
-   * reads them, but a restore reports them as missing until the manifest is replaced.
+   * Removes the segments below the committed start offset, because a store over its quota rejects even a new manifest.
+   * No client reads them, but a restore reports them as missing until the manifest is replaced.
    */
   private *freeSpace(): Task {
     const { id } = this.led
@@ -182,7 +189,10 @@ export class Publisher implements Job {
     return { pages, segments, dropped }
   }
 
-  /** A lost page stays in the manifest, so that uploads continue. Retention reports it. */
+  /**
+   * Reads a page's segments, tolerating a lost page. That page stays in the manifest so that uploads continue, and
+   * retention reports it.
+   */
   private *readableSegments(page: ManifestPage): Task<readonly RemoteSegment[]> {
     try {
       return yield* committedPage(this.led.id, page)
@@ -192,7 +202,7 @@ export class Publisher implements Job {
     }
   }
 
-  /** A manifest with overlapping segments could not be read again. */
+  /** Checks that no spans overlap, because such a manifest could not be read back. */
   private checkOrder(spans: readonly RemoteSpan[]): void {
     const wrong = spans.find(({ baseOffset }, at) => baseOffset < (spans[at - 1]?.endOffset ?? 0))
     if (wrong === undefined) return
@@ -212,7 +222,10 @@ export class Publisher implements Job {
     }
   }
 
-  /** The head has a later version than the draft's base, so the draft is committed or never will be. */
+  /**
+   * Settles a draft once the head has moved past its base version. By then the draft is either committed or never will
+   * be.
+   */
   private resolve({ base, segments, proposal }: Draft): void {
     this.draft = null
     const head = this.led.head()

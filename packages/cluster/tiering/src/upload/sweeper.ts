@@ -6,23 +6,23 @@ import type { PrefixCount, Inventory } from './inventory.ts'
 import type { LeaderPartition } from './leader-partition.ts'
 import { perform, type Job, type Task } from './task.ts'
 
-/** More garbage than this is forgotten, and a sweep finds it again. */
+/** The limit on queued garbage objects. Any excess is forgotten, and found again by a sweep. */
 const MAX_QUEUED = 512
 /** A task ends after this many removals, so that other partitions get their turn. */
 const REMOVALS_PER_TASK = 64
-/** A new leader sweeps at a random time within this period, so sweeps happen however often brokers restart. */
+/** A new leader first sweeps at a random time within this period, so that frequent restarts cannot postpone sweeps. */
 const FIRST_SWEEP_US = 900_000_000
-/** Unfinished uploads are kept this long, because the clock of the bucket may differ. */
+/** Unfinished uploads are aborted only after this long, to allow for clock skew with the bucket. */
 const UNFINISHED_US = 3_600_000_000
 
 /** An object that no head will refer to again. */
 export interface Garbage {
   readonly name: string
-  /** It is a page, and its segments are garbage, too. */
+  /** Whether the object is a manifest page whose segments are garbage too. */
   readonly withSegments?: boolean
 }
 
-/** What sweeps count. */
+/** The metrics of sweeps. */
 export interface SweepCounters {
   sweeps: number
   sweptObjects: number
@@ -35,8 +35,9 @@ export interface SweeperDeps {
 }
 
 /**
- * Removes a partition's garbage: at once what this leader knows of, and at intervals what a listing shows. Both are one job, so the
- * manifest that a sweep compares with is not removed under it. An idle partition is listed only if the inventory disagrees with its head.
+ * Removes a partition's unused objects. Garbage that this leader knows of goes at once, and periodic listings (sweeps)
+ * find the rest. Both run in one job, so a manifest is never removed while a sweep is using it. An idle partition is
+ * listed only if the inventory disagrees with its head.
  */
 export class Sweeper implements Job {
   readonly action = 'remove unused objects from the remote tier'
@@ -47,16 +48,24 @@ export class Sweeper implements Job {
   private readonly counters: SweepCounters
   private readonly inventory: Inventory
   private queue: Garbage[] = []
-  /** What the head of `version` has replaced, and a restore point still refers to. Oldest first. */
+  /**
+   * Replaced objects that a restore point still needs, oldest first. `version` is that of the head that replaced them.
+   */
   private readonly retained: (Garbage & { readonly version: number })[] = []
-  /** Other objects were spared, and a sweep follows when no restore point has a head below this version. */
+  /**
+   * Triggers a sweep once no restore point has a head below this version, to find objects that were kept but are not in
+   * `retained`.
+   */
   private sweepAtVersion: number | null = null
   private sweepAtUs: number
   private requests = 0
   private writingSinceUs: number | null = null
-  /** When the last write ended. Null once a sweep was late enough to abort what it has left unfinished. */
+  /**
+   * When the last write ended. It becomes null once a sweep has run late enough to abort any upload that the write left
+   * unfinished.
+   */
   private writtenUs: number | null = null
-  /** The pages of the manifest at the last sweep. A head counts only its segments. */
+  /** The manifest's page count at the last sweep. It is kept here because a head records only the segment count. */
   private pages = 0
 
   constructor(led: LeaderPartition, { sweepIntervalUs: intervalUs, inventory, counters }: SweeperDeps) {
@@ -65,7 +74,7 @@ export class Sweeper implements Job {
     this.counters = counters
     this.inventory = inventory
     this.sweepAtUs = led.nowUs() + (led.random.uint32() / 2 ** 32) * Math.min(intervalUs, FIRST_SWEEP_US)
-    // The regular sweep follows, and finds the writes that were still on their way.
+    // Sweep at once if tiered storage was disabled. The regular sweep later catches writes that were still in flight.
     if (led.mode === 'off') this.request()
   }
 
@@ -74,20 +83,23 @@ export class Sweeper implements Job {
     this.requests++
   }
 
-  /** The head of this version no longer refers to these objects. */
+  /**
+   * Reports objects that the head of this version no longer refers to. They are removed once no restore point needs
+   * them.
+   */
   replaced(version: number, garbage: readonly Garbage[]): void {
     if (version <= this.keptVersion) this.discard(garbage)
     else if (this.retained.length + garbage.length > MAX_QUEUED) this.sweepAtVersion ??= version
     else this.retained.push(...garbage.map((object) => ({ ...object, version })))
   }
 
-  /** The objects are removed in this order. */
+  /** Queues objects for removal, in the given order. */
   discard(garbage: readonly Garbage[]): void {
     if (this.queue.length + garbage.length > MAX_QUEUED) this.request()
     else this.queue.push(...garbage)
   }
 
-  /** Runs a task that writes these objects. If it fails, they are discarded, the last one first. */
+  /** Runs a task that writes these objects. If it fails, they are removed in reverse order. */
   *writing<T>(names: readonly string[], task: Task<T>): Task<T> {
     this.writingSinceUs = this.led.nowUs()
     try {
@@ -125,12 +137,15 @@ export class Sweeper implements Job {
     this.request()
   }
 
-  /** What is known of the prefix, if a sweep is due and need not wait for the inventory. */
+  /**
+   * Returns the known object count of the prefix if a sweep can start. Returns null if none is due, or it must wait for
+   * the inventory.
+   */
   private dueSweep(): PrefixCount | null {
     const { led } = this
     const nowUs = led.nowUs()
     if (this.requests === 0 && nowUs < this.sweepAtUs) return null
-    // No leader has uploaded from a partition without records.
+    // A partition that never had records has no objects, so it needs no listing.
     if (led.head().version === 0 && led.stableEnd() === 0) return { objects: 0, listedUs: nowUs }
     if (this.requests > 0 || this.writtenUs !== null) return { objects: null, listedUs: nowUs }
     return this.inventory.request(led.id, this.sweepAtUs - this.intervalUs / 2)
@@ -199,7 +214,10 @@ export class Sweeper implements Job {
     return used
   }
 
-  /** A head has only what its predecessor has, and objects of its own version. So the oldest kept heads tell what all later ones may need. */
+  /**
+   * Returns a predicate for the objects that restore points still need. Each head uses only its predecessor's objects
+   * and those of its own version, so reading the oldest retained heads is enough.
+   */
   private *keptByPoints(head: TierHead): Task<(name: string) => boolean> {
     let { keptVersion } = this
     const used: ReadonlySet<string | null>[] = []
@@ -208,7 +226,8 @@ export class Sweeper implements Job {
         if (kept.version < head.version) used.push(yield* this.usedNames(kept))
     } catch (error) {
       if (!isLost(error)) throw error
-      // An earlier leader knew that this point has expired, or it is damaged. Later points may need any object.
+      // This head's objects are lost: an earlier leader removed them as expired, or they are damaged. Keep every
+      // object, because later points may need any.
       keptVersion = 0
     }
     return (name) => {
@@ -218,7 +237,10 @@ export class Sweeper implements Job {
   }
 }
 
-/** This needs permissions of its own. A denial is returned, so that the caller reports it without repeating its listing at once. */
+/**
+ * Aborts unfinished uploads, which needs separate permissions. A denial is returned instead of thrown, so that the
+ * caller can report it without repeating its listing.
+ */
 export function* abortUploads(prefix: string, ageMs: number): Task<IoError | null> {
   try {
     yield* perform({ kind: 'abortUploads', prefix, ageMs })
@@ -242,7 +264,10 @@ function isPast(name: string, current: ObjectOrigin): boolean {
   return origin !== null && (origin.version <= current.version || origin.leaderEpoch < current.leaderEpoch)
 }
 
-/** Returns how many objects it has removed. Listings have no order, so manifests go in a first pass: none may outlast what it refers to. */
+/**
+ * Removes the garbage under a prefix, and returns the number of removed objects. Listings are unordered, so a first
+ * pass removes the manifests, which must not outlive the objects that they list.
+ */
 export function* removeListed(
   prefix: string,
   isGarbage: (name: string) => boolean,

@@ -14,7 +14,7 @@ export interface OffsetRange {
   readonly below: number
 }
 
-/** What a task asks of the bucket or the controller. */
+/** A request from a task to the bucket or the controller. */
 export type TierRequest =
   | (Named & { readonly kind: 'readManifest' })
   | (Named & { readonly kind: 'readPage' })
@@ -44,9 +44,9 @@ export type Task<T = void> = Generator<TierRequest, T, unknown>
 
 /** Recurring work. A job has one task at a time, and its failures do not delay other jobs. */
 export interface Job {
-  /** For messages: "cannot …". */
+  /** What the job does, phrased to follow "cannot" in error messages. */
   readonly action: string
-  /** What the next task needs; null if there is nothing to do. */
+  /** Returns the pool that the next task needs, or null if there is nothing to do. */
   due(): 'controller' | 'bucket' | 'upload' | 'cleanup' | 'topicCleanup' | null
   run(): Task
 }

@@ -4,13 +4,16 @@ import { parseTopicPrefix, type TieredTopic, topicPrefix, TOPICS_PREFIX } from '
 import { abortUploads, removeListed, type SweepCounters } from './sweeper.ts'
 import { perform, type Job, type Task } from './task.ts'
 
-/** When a job for the prefixes of topics repeats. */
+/** The schedule of a periodic job on topic prefixes. */
 export interface JobSchedule {
   readonly clock: Pick<Clock, 'monotonicUs'>
   readonly intervalUs: number
 }
 
-/** Empties the prefix of a deleted topic at once. Writes may still be on their way, so it is purged only if a later sweep finds nothing. */
+/**
+ * Empties the prefix of a deleted topic. Writes may still be in flight, so the topic counts as purged only when a later
+ * sweep finds nothing.
+ */
 export function purgeJob(topic: TieredTopic, schedule: JobSchedule, counters: SweepCounters): Job {
   const prefix = topicPrefix(topic)
   let isFirst = true
@@ -25,7 +28,10 @@ export function purgeJob(topic: TieredTopic, schedule: JobSchedule, counters: Sw
   })
 }
 
-/** Removes what was written for a topic after its purge, and reports the prefixes of topics that the metadata does not know. Those are kept. */
+/**
+ * Removes objects that were written after their topic was purged. Prefixes of topics that are not in the metadata are
+ * reported, but kept.
+ */
 export function orphanScanJob(
   schedule: JobSchedule,
   image: Pick<ClusterImage, 'topics' | 'deletedTieredTopics' | 'purgedTieredTopics'>,
@@ -52,7 +58,10 @@ export function orphanScanJob(
   })
 }
 
-/** An error that the task returns is reported, and not retried before the next interval. */
+/**
+ * Creates a job that runs at a fixed interval. If the task returns an error, it is reported but not retried before the
+ * next interval.
+ */
 function periodicJob(action: string, { clock, intervalUs }: JobSchedule, task: () => Task<IoError | null>): Job {
   let atUs = clock.monotonicUs()
   return {

@@ -10,7 +10,10 @@ const OVERDUE_MS = 86_400_000
 /** What retention needs to know of a segment. */
 type Expirable = Pick<RemoteSegment, 'endOffset' | 'bytes' | 'maxTimestamp' | 'uploadedMs' | 'modifiedMs'>
 
-/** What is remembered of a head's manifest, so that an idle partition needs neither requests nor its manifest in memory. */
+/**
+ * A summary of a head's manifest, so that an idle partition needs neither bucket requests nor the whole manifest in
+ * memory.
+ */
 interface Summary {
   readonly head: TierHead
   readonly manifestStart: number
@@ -67,7 +70,8 @@ export class TierRetention {
       const raised = { ...head, startOffset: start }
       this.summary = { head: raised, manifestStart: listed.startOffset, newestMs: newestTimestamp(listed), ...retained }
     } catch (error) {
-      // The objects of a head that has been replaced meanwhile may be gone.
+      // Ignore a missing object if the head has changed meanwhile, because the old head's objects may have been
+      // removed.
       if (!isLost(error) || this.led.head().version === head.version) throw error
     }
   }
@@ -80,7 +84,7 @@ export class TierRetention {
         bytes -= span.bytes
         continue
       }
-      // What has expired so far does not depend on the next page, which may be lost.
+      // Apply what has expired so far before reading the next page, in case that page is lost.
       if ('segments' in span) yield* this.raiseStart(start)
       for (const segment of 'segments' in span ? yield* this.readSegments(span, head, bytes + localBytes) : [span]) {
         if (segment.endOffset > start && !this.isExpired(segment, bytes + localBytes))
@@ -92,7 +96,7 @@ export class TierRetention {
     return { oldest: null, bytes: 0, start }
   }
 
-  /** A lost page counts as one segment once all of it has expired. Until then it is an error. */
+  /** Reads a page's segments. A lost page is an error until all of it has expired, and then counts as one segment. */
   private *readSegments(page: ManifestPage, head: TierHead, totalBytes: number): Task<readonly Expirable[]> {
     try {
       return yield* committedPage(this.led.id, page)
@@ -103,14 +107,17 @@ export class TierRetention {
     }
   }
 
-  /** As in a local log, at least `retention.bytes` remain. */
+  /** Whether the oldest segment has expired. As in a local log, deletion by size leaves at least `retention.bytes`. */
   private isExpired(oldest: Expirable, totalBytes: number): boolean {
     const { retentionBytes } = this.led.retention()
     if (retentionBytes >= 0 && totalBytes - oldest.bytes >= retentionBytes) return true
     return this.isOld(retentionTimestamp(oldest)) && !this.distrustsWallClock(oldest)
   }
 
-  /** If the clock is right, an earlier leader would have deleted the segment, unless retention was lowered or the cluster was down. */
+  /**
+   * Whether a long overdue segment suggests that the clock is wrong. An earlier leader would already have deleted it,
+   * unless retention was lowered or the cluster was down.
+   */
   private distrustsWallClock(oldest: Expirable | null): boolean {
     return oldest !== null && this.led.isClockNew() && this.isOld(oldest.uploadedMs + OVERDUE_MS)
   }
@@ -126,7 +133,10 @@ export class TierRetention {
     return segments.slice(segmentAfter(segments, endOffset - 1)).reduce((sum, { size }) => sum + size, 0)
   }
 
-  /** 0 if no such segment has expired. Timestamps need not increase, so age counts only if all earlier remote records are old, too. */
+  /**
+   * Returns the new start offset if segments have expired before being uploaded, or else 0. Timestamps need not
+   * increase, so age counts only if all earlier remote records are old too.
+   */
   private localTarget(): number {
     const { led, summary } = this
     if (led.mode === 'off' || led.isSuspect()) return 0
@@ -152,7 +162,10 @@ function retentionTimestamp({ maxTimestamp, uploadedMs, modifiedMs = uploadedMs 
   return maxTimestamp >= 0 ? maxTimestamp : modifiedMs
 }
 
-/** A page has no upload times, but its segments were uploaded before those of the manifest. */
+/**
+ * Returns the newest retention timestamp in a manifest. Pages have no upload times, so they use that of the first
+ * unpaged segment, which is later.
+ */
 function newestTimestamp({ pages, segments }: Listed): number {
   const pagedMs = segments[0]?.uploadedMs ?? Infinity
   const times = [

@@ -11,7 +11,10 @@ const ABORTED = [
   { producerId: 9, firstOffset: 17, lastOffset: 18 },
   { producerId: 8, firstOffset: 5, lastOffset: 32 },
 ]
-/** Buckets keep objects for years, so this must stay readable. The lines are the entries and the footer, as documented. */
+/**
+ * A golden trailer that must stay readable, because buckets keep objects for years. Its lines are the index entries and
+ * the footer.
+ */
 const TRAILER = new Uint8Array(
   Buffer.from(
     `0000000000000012 000000000000008a 0000000000000300 00000002 063369ae

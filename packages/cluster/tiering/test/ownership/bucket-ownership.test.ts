@@ -71,7 +71,7 @@ test.each(SEEDS)('a cluster is fenced if, and only if, its metadata is older tha
     backups.push(generations.get(token) ?? 0)
     expect(states()).not.toContain('outdated')
   })
-  // One change after the backup is enough.
+  // A single change to the bucket after the backup must be enough to fence the cluster.
   const backup = draw.chance(50) ? draw.pick(backups) : (generations.get(token) ?? 0)
   act()
   time.pass(2 * LEASE_MS)
@@ -264,7 +264,7 @@ test.each(SEEDS)('after a takeover under faults, the old cluster never writes ag
   const next = broker()
   time.pass(draw.between(0, 3 * LEASE_MS))
   expect(next.ownership.mayWrite).toBe(false)
-  // These brokers no longer reach the bucket, so only their leases stop them.
+  // Cut some old brokers off from ownership checks, so that only the expiry of their leases stops them.
   for (const { ownership } of draw.subset(old, 60)) ownership.stop()
   const taking = takeover(next.token)
   if (draw.chance(50)) await succeeds(taking.checkAbandoned())

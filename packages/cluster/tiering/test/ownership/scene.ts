@@ -12,11 +12,11 @@ export function scene(seed = 0, leaseMs = LEASE_MS) {
   const newBucket = () => new SimBucket({ schedule: time.schedule, random })
   const bucket = newBucket()
   const connect = (to = bucket) => withDeadlines(to.store(time.incarnation), time, 500_000)
-  /** What the controller of each cluster has recorded, by token. */
+  /** The claim that each cluster's controller has recorded, by token. */
   const claims = new Map<string, string>()
   const generations = new Map<string, number>()
   const broker = (tierOwner = randomUuid(random), to = bucket) => {
-    // The image lags behind the controller until the broker asks.
+    // The broker's metadata image lags behind the controller until the broker sends it a request.
     let generation = 0
     const image = {
       tierOwner,

@@ -36,12 +36,14 @@ import {
 } from '../../src/index.ts'
 
 export const MINUTE_MS = 60_000
-/** Fewer than a broker notes, so that short logs have more. */
+/**
+ * The number of leader epochs in a log summary. It is lower than in a real broker, so that even short logs exceed it.
+ */
 const NOTED_EPOCHS = 2
 
 interface Entry {
   readonly epoch: number
-  /** Null once compaction has removed it. */
+  /** The record, or null once compaction has removed it. */
   record: { readonly key: string; readonly value: string | null } | null
 }
 
@@ -69,7 +71,7 @@ export class ModelLog {
     this.entries.length = Math.max(this.start, this.cleanedEnd, this.entries.length - lostRecords)
   }
 
-  /** Also purges the tombstones that an earlier pass has seen. */
+  /** Compacts the log, and purges the tombstones that an earlier pass has seen. */
   compact(): void {
     const latest = new Map(this.entries.map(({ record }, offset) => [record?.key, offset]))
     for (const [offset, entry] of this.entries.entries()) {
@@ -112,7 +114,7 @@ export class ModelLog {
     }
   }
 
-  /** What a reader of these entries ends up with. */
+  /** Returns the state that a consumer would have after reading these entries. */
   content(entries = this.entries.slice(this.start)): string {
     if (!this.isCompacted) return JSON.stringify(entries)
     const values = new Map(entries.map(({ record }) => [record?.key, record?.value ?? null]))
@@ -123,7 +125,7 @@ export class ModelLog {
   }
 }
 
-/** Runs at once whatever is due later. */
+/** Timers that ignore their delay. */
 const timers: Timers = {
   after: (_, run) => {
     queueMicrotask(run)
@@ -132,7 +134,10 @@ const timers: Timers = {
   endOfTurn: queueMicrotask,
 }
 
-/** Logs, their taker and a store whose writes and removals may fail, before or after they take effect. */
+/**
+ * A model of logs, the broker that backs them up, and a store whose writes and removals can fail before or after taking
+ * effect.
+ */
 export class Model {
   readonly logs: ModelLog[] = []
   readonly objects = new Map<string, Uint8Array>()
@@ -163,7 +168,7 @@ export class Model {
     this.restart()
   }
 
-  /** The cut is dropped after `maxPacks`, like one that takes too long. */
+  /** Takes a restore point. The cut is abandoned after `maxPacks` packs, as if it had timed out. */
   async take({ maxPacks = Infinity } = {}): Promise<ListedPoint> {
     const { writer } = this
     const takenMs = (this.nowMs += MINUTE_MS)
@@ -190,7 +195,7 @@ export class Model {
     await this.writer.verify()
   }
 
-  /** Reads the point, and compares it with its cut. */
+  /** Reads a restore point, and compares it with the logs as they were at its cut. */
   async check(listed: ListedPoint): Promise<void> {
     const point = await openPoint(this.bucket, listed)
     assert.deepEqual(await checkPoint(this.bucket, point), [])

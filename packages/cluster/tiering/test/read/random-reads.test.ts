@@ -99,7 +99,7 @@ function checkSlice(
     )
 }
 
-/** The result must be right for some log start and some end that the log had during the search. */
+/** Runs a random search. Its result must match some start and end that the log had while it ran. */
 function search({ draw, reader }: Rig, log: ModelLog, searches: { open: number; failed: number }): void {
   const before = { start: log.head.startOffset, count: log.records.length }
   const like =
@@ -118,7 +118,7 @@ function search({ draw, reader }: Rig, log: ModelLog, searches: { open: number; 
       assert.fail(`the search for ${kind} (time ${time}, epoch ${epoch}) has found ${JSON.stringify(value)}`)
     }
   const kind = draw.pick(['time', 'max', 'epoch'])
-  // Repeated searches may get a remembered result.
+  // Often search for the same time, to exercise the cache of search results.
   const time = draw.chance(70) ? 150 * log.partition : draw.between(0, log.localStart + 210)
   const epoch = draw.between(0, log.leaderEpoch)
   const firstAt = (records: TimestampHit[], at = time): TimestampHit | null =>

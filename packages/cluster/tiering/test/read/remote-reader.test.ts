@@ -17,7 +17,7 @@ beforeEach(() => {
   return () => limits[Symbol.dispose]()
 })
 
-/** Returns the number of errors. */
+/** Reads all logs to their end, and returns the number of errors. */
 function readAll(logs: readonly ModelLog[] = [log], pauseUs = 1000): number {
   const consumers = logs.map((one) => consume(rig, one, { pauseUs }))
   rig.until(() => consumers.every(({ isDone }) => isDone), 3000)
@@ -139,7 +139,7 @@ describe('downloads', () => {
     const { head, localStart, segments } = log
     Object.assign(log, { head: { ...NO_TIER_HEAD, startOffset: 1 }, localStart: 1 })
     rig.time.pass(1000)
-    // It is enabled again, and the same records get new objects.
+    // Enable tiered storage again, which uploads the same records as new objects.
     const { objects } = rig.bucket
     for (const { name } of segments)
       objects.set(objectKey(log, renamed(name)), objects.get(objectKey(log, name)) as Uint8Array)
@@ -168,7 +168,7 @@ describe('more lookups than fit into a deadline', () => {
     return () => limits[Symbol.dispose]()
   })
 
-  /** Returns the number of failures. */
+  /** Searches every log by timestamp, and returns the number of failures. */
   function searchAll(timestamp: number): number {
     const errors: unknown[] = []
     for (const one of logs) rig.reader.offsetForTimestamp(one, timestamp, (error) => errors.push(error))

@@ -99,7 +99,7 @@ export class Rig {
   }
 }
 
-/** A partition as plain lists, which also writes itself to the bucket. */
+/** A model partition, kept as plain lists, that can upload itself to the bucket. */
 export class ModelLog implements RemoteLog {
   readonly topic = 't'
   readonly topicId = 'A'.repeat(22)
@@ -133,7 +133,7 @@ export class ModelLog implements RemoteLog {
     this.watchers.clear()
   }
 
-  /** Adds a segment at the local start, which moves to its end. */
+  /** Uploads a new segment of `count` batches, and moves the local log start past it. */
   upload(count: number): this {
     const batches = Array.from({ length: count }, () => this.nextBatch())
     const writer = new SegmentObjectWriter(this)
@@ -215,7 +215,7 @@ export class ModelLog implements RemoteLog {
 interface ConsumerOptions {
   readonly offset?: number
   readonly maxBytes?: number
-  /** Asks at this interval instead of being woken, like a client with `fetch.max.wait.ms=0`. */
+  /** Polls at this interval instead of waiting to be woken, like a client with `fetch.max.wait.ms=0`. */
   readonly pollUs?: number
   /** The time between a read and the next fetch. */
   readonly pauseUs?: number

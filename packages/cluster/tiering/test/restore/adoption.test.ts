@@ -21,7 +21,10 @@ const PARTITION = { topic: 'orders', topicId: ZERO_UUID, partition: 0 }
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: 150 * Number(process.env['MILLRACE_DEPTH'] ?? 1) }, (_, at) => FIRST + at)
 
-/** A partition's leaders and their head. Uploads fail at any step, and replaced manifests may stay. */
+/**
+ * A model of a partition's successive leaders and its head. Uploads can fail at any step, and replaced manifests may be
+ * left behind.
+ */
 class History {
   readonly store = new MemoryObjectStore()
   readonly bucket = new Bucket(this.store, testWorld())
@@ -76,7 +79,7 @@ class History {
     this.head = { ...this.head, startOffset: this.head.startOffset + 3 }
   }
 
-  /** The objects are still there. */
+  /** Disables and re-enables tiered storage, leaving the old objects in the bucket. */
   switchOffAndOn(): void {
     this.head = { ...NO_TIER_HEAD, version: this.head.version + 1, startOffset: this.head.startOffset }
     this.listed.clear()

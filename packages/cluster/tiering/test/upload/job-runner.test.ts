@@ -10,7 +10,7 @@ function running() {
   const incarnation = schedule.newIncarnation('broker')
   const timers: Timers = { after: (us, run) => schedule.post(us + 1, incarnation, run), endOfTurn: () => {} }
   const runner = new JobRunner({ timers, random }, 10_000_000)
-  /** A job that always has another upload, which takes this long. */
+  /** Adds a job that uploads endlessly. Each upload takes `takesUs`. */
   const add = (takesUs: number, error: IoError | null = null) => {
     const counts = { begun: 0 }
     const job: Job = {

@@ -27,9 +27,9 @@ export class ModelCluster implements ModelWorld {
   private readonly schedule: SimSchedule
   private readonly bucket: SimBucket
   private readonly leaders: ModelLeader[] = []
-  /** What the head refers to. */
+  /** The objects that the current head refers to. */
   private used = { keys: new Set<string>(), segments: [] as RemoteSegment[], startOffset: 0 }
-  /** The user has given up the records below this offset. */
+  /** The offset below which the user has deleted records, so they may be lost. */
   private deleted = 0
   private isCalm = false
 
@@ -68,7 +68,7 @@ export class ModelCluster implements ModelWorld {
     }
   }
 
-  /** Without faults everything is uploaded, retention is applied, and no garbage is left. */
+  /** Stops all faults, and checks that everything gets uploaded, retention is applied, and no garbage remains. */
   settle(): void {
     this.isCalm = true
     this.bucket.heal()
@@ -89,7 +89,9 @@ export class ModelCluster implements ModelWorld {
     check(garbage.length === 0, `garbage is left: ${garbage.join()}`)
   }
 
-  /** The request may be lost, or be decided long after its sender has got an error. */
+  /**
+   * Sends a commit to the model controller. It may be lost, or take effect long after the sender has received an error.
+   */
   commit(sender: ModelLeader, commit: TierCommit, done: ObjectDone<void>): void {
     const { timers, draw } = this
     const fail = (): void => done(new IoError('EAGAIN', '', 'the commit is not confirmed'))
@@ -148,7 +150,7 @@ export class ModelCluster implements ModelWorld {
       this.timestamps.push(Math.floor(this.nowUs / 1000) + skewMs)
   }
 
-  /** Switching to another mode, or restarting, need not change the epoch. */
+  /** Starts a new leader. It sometimes keeps the epoch, as a mode switch or a restart can. */
   private elect(mode: ModelLeader['mode']): void {
     const { epoch, localStart } = this.leader
     const isSameEpoch = !this.isCalm && this.draw.chance(20)

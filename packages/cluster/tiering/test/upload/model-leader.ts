@@ -26,7 +26,7 @@ import type { TotalRetention } from '../../src/upload/leader-partition.ts'
 export const PARTITION = { topic: 't', topicId: 'AAAAAAAAAAAAAAAAAAAAAQ', partition: 0 }
 export const SWEEP_US = 1_000_000
 
-/** What the leaders of the model share. Each record has one byte. */
+/** The state shared by all model leaders. Each record is one byte long. */
 export interface ModelWorld {
   readonly draw: Draw
   readonly random: Random
@@ -39,14 +39,14 @@ export interface ModelWorld {
   commit(leader: ModelLeader, commit: TierCommit, done: ObjectDone<void>): void
 }
 
-/** The leader of one epoch, with its own segments and its own, possibly stale, head. It goes on after it was replaced. */
+/** The leader of one epoch, with its own segments and a possibly stale head. It keeps running after it is replaced. */
 export class ModelLeader {
   readonly epoch: number
   readonly mode: LeaderPartition['mode']
   head: TierHead
   localStart: number
   isSuspect = false
-  /** The base offsets of its segments. */
+  /** The base offsets of the local segments. */
   bases: number[]
   private readonly world: ModelWorld
   private readonly jobs: RunningJob[]
@@ -85,7 +85,7 @@ export class ModelLeader {
     if (this.bases.at(-1) !== this.world.timestamps.length) this.bases.push(this.world.timestamps.length)
   }
 
-  /** Deletes all that the rule allows. */
+  /** Deletes every local segment that `deletableEnd` allows. */
   deleteLocal(): void {
     while ((this.bases[1] ?? Infinity) <= deletableEnd(this.head)) this.bases.shift()
     this.localStart = Math.max(this.bases[0] as number, this.head.startOffset)

@@ -3,7 +3,7 @@ import type { TransactionsConfig } from './requests.ts'
 import type { Transaction } from './transaction.ts'
 import type { TransactionRecord } from './transaction-record.ts'
 
-/** What the expiry needs of a decision. */
+/** The parts of a decision builder that ID expiry uses. */
 interface TimedDecision {
   readonly nowMs: number
   readonly dateMs: number
@@ -48,8 +48,9 @@ export class IdExpiry {
   }
 
   /**
-   * Returns whether it wrote a record. An id that seems to have expired before this coordinator loaded it gets a new timestamp, because the clock of the previous
-   * coordinator may have been behind, as with committed offsets.
+   * Checks one ID for expiry, and returns whether it wrote a record. An ID that already looked expired when this
+   * coordinator loaded it gets a new timestamp instead, because the previous coordinator's clock may have been behind.
+   * Committed offsets follow the same rule.
    */
   private expire({ transactionalId, log, isOpen }: Transaction, out: TimedDecision, earliestMs: number): boolean {
     const { expirationMs } = this.config

@@ -2,23 +2,26 @@ import type { CoordinatorMachine, ErrorCode, Reply } from '@millrace/base'
 import type { InitProducerIdResult, ProducerIdentity } from '../producer-ids.ts'
 import type { TransactionPartitions } from './transaction-record.ts'
 
-/** A producer that names its transactional id. */
+/** A producer's identity together with its transactional ID. */
 interface TransactionalProducer extends ProducerIdentity {
   readonly transactionalId: string
 }
 
-/** InitProducerId. A producer that has an id already sends it with its epoch, else both are -1. */
+/** An InitProducerId request. A producer that already has an ID sends it with its epoch. Otherwise both are -1. */
 export interface InitProducer extends TransactionalProducer {
   readonly kind: 'initProducer'
   readonly timeoutMs: number
   readonly reply: Reply<InitProducerIdResult>
 }
 
-/** AddPartitionsToTxn and AddOffsetsToTxn, and the request of a partition leader whose producer has sent a first batch. */
+/**
+ * Adds partitions to a transaction. It comes from AddPartitionsToTxn, from AddOffsetsToTxn, or from a partition leader
+ * that has received the producer's first batch.
+ */
 export interface AddPartitions extends TransactionalProducer {
   readonly kind: 'addPartitions'
   readonly partitions: TransactionPartitions
-  /** Whether the client ends this transaction with a version that bumps the epoch. */
+  /** Whether the client will end this transaction with an EndTxn version that bumps the epoch. */
   readonly raisesEpoch: boolean
   readonly reply: Reply<{ readonly error: ErrorCode }>
 }
@@ -32,25 +35,31 @@ export interface VerifyPartitions extends TransactionalProducer {
 
 export interface VerifyPartitionsResponse {
   readonly error: ErrorCode
-  /** Those that are not in the transaction. */
+  /** The requested partitions that are not in the transaction. */
   readonly missing: TransactionPartitions
 }
 
 export interface EndTransaction extends TransactionalProducer {
   readonly kind: 'endTransaction'
   readonly commit: boolean
-  /** EndTxn since version 5: the next transaction has another epoch, which the response contains (KIP-890). */
+  /**
+   * Whether to bump the epoch for the next transaction and return it in the response, as in EndTxn version 5 and later
+   * (KIP-890).
+   */
   readonly raisesEpoch: boolean
   readonly reply: Reply<InitProducerIdResult>
 }
 
-/** All markers that the coordinator asked for are committed. */
+/** Tells the coordinator that all markers it requested are committed. */
 export interface MarkersWritten extends TransactionalProducer {
   readonly kind: 'markersWritten'
   readonly reply: Reply<null>
 }
 
-/** Ends the transaction of this producer ID, and takes the transactional id from it in all its epochs. To be repeated while the error is retriable. */
+/**
+ * Ends this producer ID's transaction, and revokes its transactional ID for all epochs. Retry the request while the
+ * error is retriable.
+ */
 export interface RetireProducer {
   readonly kind: 'retireProducer'
   readonly transactionalId: string
@@ -69,7 +78,7 @@ export type TransactionRequest =
 /** The markers that end a transaction: one for each partition. */
 export interface TransactionMarkers extends TransactionalProducer {
   readonly commit: boolean
-  /** The epoch is higher than that of the records. */
+  /** Whether the markers have a higher epoch than the transaction's records. */
   readonly raisedEpoch: boolean
   readonly partitions: TransactionPartitions
 }
@@ -85,13 +94,13 @@ export interface TransactionsConfig {
   readonly expirationCheckMs: number
 }
 
-/** What a state machine of transactions uses of its broker. */
+/** What the transaction state machine needs from its broker. */
 export interface TransactionsHost {
-  /** Returns an id that no producer has had; null while none is available. */
+  /** Returns an unused producer ID, or null while none is available. */
   takeProducerId(): number | null
   /**
-   * Writes markers, until all are committed, and then sends `markersWritten`. The state machine retries periodically, because a call can get lost;
-   * a duplicate call for the same producer id and epoch changes nothing.
+   * Writes the markers, and sends `markersWritten` once all are committed. The state machine repeats the call
+   * periodically in case it was lost, so a duplicate call for the same producer ID and epoch must change nothing.
    */
   writeMarkers(markers: TransactionMarkers): void
 }
@@ -107,18 +116,18 @@ export type TransactionStateName =
 export interface TransactionView extends TransactionalProducer {
   readonly state: TransactionStateName
   readonly timeoutMs: number
-  /** Between the first partition and the commit of the last marker. */
+  /** Whether a transaction is open: from when its first partition is added until its last marker is committed. */
   readonly isOpen: boolean
-  /** When the open or else the last transaction began; -1 if the producer has not begun one. */
+  /** The start time of the current or most recent transaction, or -1 if there has been none. */
   readonly startMs: number
-  /** The client has ended its last transaction, or will end the open one, in the same epoch: it is older than KIP-890. */
+  /** Whether the client predates KIP-890, and so ends its current or last transaction without bumping the epoch. */
   readonly keepsEpoch: boolean
   readonly partitions: TransactionPartitions
 }
 
 /** The state machine of one partition of `__transaction_state`. */
 export interface TransactionShard extends CoordinatorMachine<TransactionRequest> {
-  /** The views are live: do not keep them. */
+  /** Returns all transactions. The views change with the state, so do not keep them. */
   transactions(): Iterable<TransactionView>
   transaction(transactionalId: string): TransactionView | null
 }

@@ -34,7 +34,7 @@ export type TransactionStatus = (typeof TransactionStatus)[keyof typeof Transact
 
 const KEY = record({ type: 0, name: 'transaction', versions: [0, 0], fields: { transactionalId: string } })
 
-/** Far above the tags of Kafka, which counts them from 0. */
+/** The first tag of Millrace's own tagged fields. It is far above Kafka's tags, which start at 0. */
 const OWN_TAG = 10_000
 const NOT_RECORDED = -2
 
@@ -48,24 +48,30 @@ const VALUE = message({
     producerEpoch: int16,
     timeoutMs: int32,
     status: int8,
-    /** Null when there is no transaction. */
+    /** The partitions in the transaction, or null if there is no transaction. */
     partitions: nullableArray(struct({ topic: string, partitions: array(int32) })),
     lastUpdateMs: int64,
     /** When the transaction began; -1 before the first one. */
     startMs: int64,
-    /** The producer id before the last change. A producer whose id was replaced retries its request with it. */
+    /** The producer ID before the last change. It identifies retries from a producer whose ID was replaced. */
     previousProducerId: ignorable(tagged(0, 1, int64, -1)),
-    /** The id that replaces `producerId` when the transaction is complete, because its epochs are exhausted; else -1. */
+    /**
+     * If the epochs of `producerId` are exhausted, the ID that replaces it when the transaction completes. Otherwise
+     * -1.
+     */
     nextProducerId: ignorable(tagged(1, 1, int64, -1)),
-    /** 2 if the client ended the last transaction with a version that bumps the epoch (KIP-890). */
+    /** The client's transaction version. It is 2 if ending the last transaction bumped the epoch (KIP-890). */
     clientVersion: ignorable(tagged(2, 1, int16, 0)),
     nextProducerEpoch: ignorable(tagged(3, 1, int16, -1)),
     /**
-     * Not in Kafka's records, and skipped by Kafka. The epoch before the last change, if its producer may have missed the response and retries its request;
-     * -1 if that producer is fenced.
+     * The epoch before the last change, which identifies a retry after a lost response. It is -1 if that producer is
+     * fenced. This field is Millrace's own, and Kafka skips it.
      */
     replacedEpoch: ignorable(tagged(OWN_TAG, 1, int16, NOT_RECORDED)),
-    /** Not in Kafka's records either. For how long coordinators have seen the transaction open, by their own clocks. */
+    /**
+     * How long coordinators have seen the transaction open, each by its own clock. This field is Millrace's own, and
+     * Kafka skips it.
+     */
     openMs: ignorable(tagged(OWN_TAG + 1, 1, int32, 0)),
   },
 })
@@ -74,7 +80,7 @@ const WRITTEN_VERSION = 1
 type StoredState = TypeOf<typeof VALUE>
 type OwnField = 'replacedEpoch' | 'openMs'
 
-/** What the log holds about a transactional id. Records of earlier versions lack Millrace's own fields. */
+/** The stored state of a transactional ID. Records from older releases lack Millrace's own fields. */
 export type TransactionState = Omit<StoredState, OwnField> & Partial<Pick<StoredState, OwnField>>
 export type TransactionPartitions = NonNullable<StoredState['partitions']>
 
@@ -93,13 +99,13 @@ export const NEW_STATE: TransactionState = {
   nextProducerEpoch: -1,
 }
 
-/** A null state removes the transactional id. */
+/** A record of `__transaction_state`. A null state removes the transactional ID. */
 export interface TransactionRecord {
   readonly transactionalId: string
   readonly state: TransactionState | null
 }
 
-/** Throws `EncodeError` if the id is too long. */
+/** Encodes a record for `__transaction_state`. Throws `EncodeError` if the transactional ID is too long. */
 export function encodeTransactionRecord({ transactionalId, state }: TransactionRecord): CoordinatorRecord {
   const key = new Writer()
   key.int16(KEY.type)

@@ -27,7 +27,7 @@ import {
 
 const { Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort } = TransactionStatus
 
-/** In characters. The key of a record has at most 32,767 bytes. */
+/** The maximum length of a transactional ID in characters. It must fit into a record key of 32,767 bytes. */
 const MAX_ID_LENGTH = 10_000
 
 /** Collects the result of one call. `dateMs` is the time for timestamps in the log. */
@@ -45,11 +45,14 @@ class TransactionDecisionBuilder extends DecisionBuilder<TransactionRecord> {
 interface TransactionEnd {
   readonly commit: boolean
   readonly raisesEpoch: boolean
-  /** Another instance takes the transactional id, so the current producer must not get the next epoch. */
+  /**
+   * Whether another instance is taking over the transactional ID, so that the current producer must not get the next
+   * epoch.
+   */
   readonly fences: boolean
 }
 
-/** How the coordinator ends a transaction by itself. */
+/** An abort that the coordinator initiates. */
 const ABORT: TransactionEnd = { commit: false, raisesEpoch: true, fences: false }
 const ABORT_AND_FENCE: TransactionEnd = { commit: false, raisesEpoch: true, fences: true }
 
@@ -102,7 +105,7 @@ class Shard implements TransactionShard {
     this.expiry.loaded(out)
     for (const transaction of this.open) {
       transaction.knownSince(nowMs)
-      // The markers of the previous coordinator may be missing.
+      // Request the markers again, because the previous coordinator may not have written them.
       if (transaction.isEnding) this.requestMarkers(transaction, out)
     }
     return out
@@ -179,7 +182,7 @@ class Shard implements TransactionShard {
     else this.open.delete(transaction)
   }
 
-  /** Writes the next state. What `change` doesn't name stays. */
+  /** Writes the next state. Fields that are not in `change` keep their values. */
   private transitionTo(
     transaction: Transaction,
     change: Partial<TransactionState>,
@@ -207,7 +210,8 @@ class Shard implements TransactionShard {
     if (isKnown && !isRetry && !transaction.matchesProducer(request)) return errorResult(ErrorCode.PRODUCER_FENCED)
     if (!transaction.isOpen) return this.bumpEpoch(transaction, request, out)
     if (!transaction.isEnding) {
-      // The producer has begun a transaction in its current epoch, so it has received the response. This request was delayed, and nobody waits for it.
+      // This is a delayed duplicate that nobody is waiting for. The producer got the original response, because it has
+      // begun a transaction in the new epoch.
       if (isRetry) return errorResult(ErrorCode.PRODUCER_FENCED)
       this.prepare(transaction, isKnown ? ABORT : ABORT_AND_FENCE, out)
     } else if (!isKnown && transaction.isAbortingWithoutFence) this.fence(transaction, out)
@@ -215,13 +219,19 @@ class Shard implements TransactionShard {
     return errorResult(ErrorCode.CONCURRENT_TRANSACTIONS)
   }
 
-  /** Denies the producer the epoch of the abort that is under way. The record supersedes a request for markers that still waits, so that is repeated. */
+  /**
+   * Fences the producer during an abort, so that it cannot obtain the new epoch. The state change cancels any pending
+   * marker request, so the markers are requested again.
+   */
   private fence(transaction: Transaction, out: TransactionDecisionBuilder): void {
     this.transitionTo(transaction, { replacedEpoch: -1 }, out)
     this.requestMarkers(transaction, out)
   }
 
-  /** A producer that sends an identity has used the transactional id before it expired. */
+  /**
+   * Creates the state of an unknown transactional ID. If the request has a producer ID, that producer used the
+   * transactional ID before it expired.
+   */
   private create(request: InitProducer, out: TransactionDecisionBuilder): InitProducerIdResult {
     const { transactionalId, timeoutMs, producerId: previousProducerId, producerEpoch: replacedEpoch } = request
     const producerId = this.host.takeProducerId()
@@ -231,7 +241,10 @@ class Shard implements TransactionShard {
     return { error: ErrorCode.NONE, producerId, producerEpoch: 0 }
   }
 
-  /** Bumps the epoch, which fences all earlier producers with this transactional id. A retried request gets the epoch of the first one. */
+  /**
+   * Bumps the epoch, which fences all earlier producers with this transactional ID. A retry gets the same epoch as the
+   * original request.
+   */
   private bumpEpoch(
     transaction: Transaction,
     request: InitProducer,
@@ -253,7 +266,10 @@ class Shard implements TransactionShard {
     return toInitResult(transaction)
   }
 
-  /** After a restore a producer can be any number of epochs ahead of this state, so its id expires. If it still runs, it then gets a new one. */
+  /**
+   * Removes a transactional ID after a restore, because its producer may be any number of epochs ahead of the restored
+   * state. If that producer is still running, it gets a new producer ID.
+   */
   private retire(request: RetireProducer, out: TransactionDecisionBuilder): ErrorCode {
     const transaction = this.all.get(request.transactionalId)
     if (transaction?.producerId !== request.producerId) return ErrorCode.NONE
@@ -265,7 +281,10 @@ class Shard implements TransactionShard {
 
   // Partitions
 
-  /** Not all clients retry while the markers of the previous transaction are still being written, so the request waits for them. */
+  /**
+   * Adds partitions to a transaction. If the previous transaction's markers are still being written, the request waits
+   * for them, because not all clients would retry.
+   */
   private handlePartitions(request: AddPartitions, out: TransactionDecisionBuilder): void {
     const error = this.addPartitions(request, out)
     if (error === ErrorCode.CONCURRENT_TRANSACTIONS) this.all.get(request.transactionalId)?.waiting.push(request)
@@ -307,7 +326,8 @@ class Shard implements TransactionShard {
     const { status } = transaction.log
     const isEnded = status === CompleteCommit || status === CompleteAbort
     const isRetry = raisesEpoch && (isEnded || transaction.isEnding) && transaction.isRetriedBy(request)
-    // The producer may already be ending its next transaction, so a different decision is not an error. It retries when the markers are written.
+    // While markers are being written, a different outcome is not an error: the producer may already be ending its next
+    // transaction. It is told to retry.
     const refusal = isRetry ? ErrorCode.NONE : transaction.validateProducer(request)
     if (refusal !== ErrorCode.NONE) return errorResult(refusal)
     if (transaction.isEnding) return errorResult(ErrorCode.CONCURRENT_TRANSACTIONS)
@@ -315,14 +335,15 @@ class Shard implements TransactionShard {
     if (status === Ongoing) return this.prepare(transaction, end, out)
     const isSameEnd = status === (commit ? CompleteCommit : CompleteAbort)
     if (isSameEnd && (isRetry || !raisesEpoch)) return toInitResult(transaction)
-    // Such a producer doesn't know whether the broker has seen its transaction, and may abort one without partitions.
+    // A KIP-890 producer cannot know whether the broker has seen its transaction, so it may abort one that has no
+    // partitions.
     if (raisesEpoch && !isRetry && !commit) return this.prepare(transaction, end, out)
     return errorResult(ErrorCode.INVALID_TXN_STATE)
   }
 
   /**
-   * Decides the end of a transaction. One that is aborted without its producer always bumps the epoch. After a timeout that producer can still ask for the new
-   * epoch, or send an abort, and continue.
+   * Records the decision to commit or abort. An abort that the producer did not request always bumps the epoch. After a
+   * timeout, the producer can still recover by requesting the new epoch or sending an abort.
    */
   private prepare(
     transaction: Transaction,
@@ -404,7 +425,10 @@ class Shard implements TransactionShard {
     } else this.checkTimeout(transaction, out)
   }
 
-  /** The elapsed time of a long transaction is written at each check, so that it times out however often its coordinator changes. */
+  /**
+   * Aborts a transaction that has timed out. For a long transaction, each check also stores the elapsed time, so that
+   * coordinator changes cannot keep resetting the timeout.
+   */
   private checkTimeout(transaction: Transaction, out: TransactionDecisionBuilder): void {
     const openMs = transaction.openMs(out.nowMs)
     if (openMs >= transaction.timeoutMs) this.prepare(transaction, ABORT, out)

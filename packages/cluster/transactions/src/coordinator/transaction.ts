@@ -12,7 +12,7 @@ const NAMES: Record<TransactionStatus, TransactionStateName> = {
   5: 'CompleteAbort',
 }
 
-/** The client bumps the epoch at the end of each transaction (KIP-890). */
+/** The `clientVersion` of a client that bumps the epoch at the end of each transaction (KIP-890). */
 export const RAISES_EPOCH = 2
 
 /** A transactional id and its last transaction. Only records of the log change `state`. */
@@ -73,7 +73,10 @@ export class Transaction implements TransactionView {
     this.beganMs = nowMs - (this.current.openMs ?? 0)
   }
 
-  /** For how long coordinators have seen the transaction open. `startMs` does not show that, because their clocks differ. */
+  /**
+   * Returns how long coordinators have seen the transaction open. This cannot be derived from `startMs`, because their
+   * clocks differ.
+   */
   openMs(nowMs: number): number {
     return nowMs - this.beganMs
   }
@@ -86,7 +89,7 @@ export class Transaction implements TransactionView {
     return this.current.partitions ?? []
   }
 
-  /** Between the first partition and the commit of the last marker. */
+  /** Whether a transaction is open: from when its first partition is added until its last marker is committed. */
   get isOpen(): boolean {
     return this.current.status === TransactionStatus.Ongoing || this.isEnding
   }
@@ -97,12 +100,12 @@ export class Transaction implements TransactionView {
     return status === TransactionStatus.PrepareCommit || status === TransactionStatus.PrepareAbort
   }
 
-  /** An abort has bumped the epoch, and the producer would get the new one if it asked. */
+  /** Whether an abort in progress has bumped the epoch, and the producer may still obtain the new epoch. */
   get isAbortingWithoutFence(): boolean {
     return this.current.status === TransactionStatus.PrepareAbort && !this.keepsEpoch && this.replacedEpoch !== -1
   }
 
-  /** The next transaction needs another producer id. */
+  /** Whether the epochs are used up, so that the next transaction needs a new producer ID. */
   get isEpochExhausted(): boolean {
     return this.current.producerEpoch >= LAST_EPOCH
   }
@@ -120,8 +123,8 @@ export class Transaction implements TransactionView {
   }
 
   /**
-   * Whether the request has the identity that the producer uses from now on. While the transaction is ending, that can be one with another id, which it got
-   * with the decision.
+   * Whether a request has the producer's current ID and epoch. While a transaction is ending, that may already be the
+   * replacement ID that the producer received with the decision.
    */
   matchesProducer({ producerId, producerEpoch }: ProducerIdentity): boolean {
     const { nextProducerId } = this.current
@@ -129,24 +132,28 @@ export class Transaction implements TransactionView {
     return producerId === this.producerId && producerEpoch === this.producerEpoch
   }
 
-  /** Whether the producer missed the response with its current identity, and retries the request with the previous one. */
+  /**
+   * Whether a request is a retry with the previous ID and epoch, from a producer that missed the response with the new
+   * ones.
+   */
   isRetriedBy({ producerId, producerEpoch }: ProducerIdentity): boolean {
     if (producerEpoch === -1 || producerEpoch !== this.replacedEpoch) return false
     if (producerId === this.producerId) return producerEpoch < this.producerEpoch
     return producerId === this.current.previousProducerId && this.producerEpoch === 0
   }
 
-  /** The epoch of the producer before its current one; -1 if another instance has replaced that producer. */
+  /** The producer's previous epoch, or -1 if another instance has replaced that producer. */
   private get replacedEpoch(): number {
     const { replacedEpoch, clientVersion, producerEpoch, status } = this.current
     if (replacedEpoch !== undefined) return replacedEpoch
-    // Earlier versions recorded it only as a part of the client's version, when a transaction ended.
+    // Older releases did not store this epoch. It can be inferred from the client version, but only after a transaction
+    // has ended.
     const isEnded = status !== TransactionStatus.Empty && status !== TransactionStatus.Ongoing
     if (!isEnded || clientVersion !== RAISES_EPOCH) return -1
     return producerEpoch === 0 ? LAST_EPOCH : producerEpoch - 1
   }
 
-  /** Why a request of this producer about its current transaction is rejected; NONE if it isn't. */
+  /** Checks that this producer may act on the current transaction. Returns the error, or NONE. */
   validateProducer(producer: ProducerIdentity): ErrorCode {
     if (this.isEnding && this.matchesProducer(producer)) return ErrorCode.CONCURRENT_TRANSACTIONS
     const { producerId, producerEpoch } = producer
@@ -156,7 +163,7 @@ export class Transaction implements TransactionView {
   }
 }
 
-/** Both lists, each partition once. */
+/** Returns the union of two partition lists. */
 export function withPartitions(present: TransactionPartitions, added: TransactionPartitions): TransactionPartitions {
   const topics = new Map(present.map(({ topic, partitions }) => [topic, new Set(partitions)]))
   for (const { topic, partitions } of added) {

@@ -48,7 +48,10 @@ export interface GroupMachines {
 
 const GROUP_MACHINES: GroupMachines = { createShard: createGroupShard, partitionOf: groupPartition }
 
-/** kafkajs does not retry TxnOffsetCommit, so the request waits up to this long until this broker has created the replica of a new `__consumer_offsets`. */
+/**
+ * How long TxnOffsetCommit waits for this broker to create its replica of a new `__consumer_offsets`. It waits instead
+ * of failing because kafkajs does not retry this request.
+ */
 const NEW_SHARD_US = 5_000_000
 const RETRY_US = 20_000
 
@@ -61,11 +64,14 @@ export class GroupCoordinator implements Groups {
   private readonly runtime: CoordinatorRuntime<GroupRequest, GroupShard>
   private readonly memory: MemberMemory
   /**
-   * The missing partitions whose offsets are not removed from the log yet, for example because the shard is loading. Offsets of older versions have no topic id, and would
-   * otherwise apply to a new topic of that name.
+   * Deleted partitions whose committed offsets have not been removed yet, for example because the shard is loading.
+   * Offsets written by older releases have no topic ID, so they would otherwise apply to a new topic of the same name.
    */
   private readonly deleted = new WeakMap<LoadedShard, Map<string, MissingPartitions>>()
-  /** The topics that the last change of the image deleted. The shards that the same change moves here begin some turns later. */
+  /**
+   * The topics deleted by the last metadata change. They are remembered for shards that the same change moved here,
+   * which start a few turns later.
+   */
   private lastDeleted: readonly MissingPartitions[] = []
 
   constructor(host: GroupCoordinatorHost, machines: GroupMachines = GROUP_MACHINES) {
@@ -153,7 +159,7 @@ export class GroupCoordinator implements Groups {
     return this.runtime.coordinatorPartition(groupId)
   }
 
-  /** The current groups, even if their records are not committed yet. */
+  /** Lists the current groups, including changes that are not committed yet. */
   list(states: readonly string[], types: readonly string[]): ListedGroups | ErrorCode {
     if (!this.runtime.isServing()) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     const listed: ListedGroups[number][] = []
@@ -181,12 +187,15 @@ export class GroupCoordinator implements Groups {
 
   // Delivery state of share groups
 
-  /** A partition that its group has recorded as ready has no state: a deletion that was sent long ago may have arrived late. */
+  /**
+   * Recreates the missing delivery state of a share partition that its group considers initialized. A long-delayed
+   * deletion can cause this.
+   */
   shareStateMissing({ groupId, topicId, partition }: SharePartitionKey): void {
     const fields = { group: groupId, topicId, partition }
     this.schedule(groupId, (machine, nowMs) => {
       const decision = machine.shareStateMissing(groupId, topicId, nowMs)
-      // The group may have deleted the state itself meanwhile.
+      // If there is nothing to write, the group may have deleted the state itself in the meantime, so do not warn.
       if (decision.records.length > 0)
         this.host.world.log.warn(fields, 'the delivery state of a share partition is missing: creating it again')
       return decision
@@ -240,14 +249,15 @@ export class GroupCoordinator implements Groups {
   private removeOffsets(shard: LoadedShard, missing: readonly MissingPartitions[]): void {
     const deleted = getOrInsert(this.deleted, shard, () => new Map<string, MissingPartitions>())
     for (const one of missing) deleted.set(`${one.topic}/${one.topicId ?? ''}`, one)
-    // A shard that is loading drops this call, and gets the next one when it is loaded.
+    // A loading shard ignores this call. The removal is scheduled again once it has loaded.
     shard.schedule((machine) => {
-      // A topic that has been undeleted since may have its offsets back already.
+      // Skip topics that have since been undeleted, because their offsets may have been restored.
       for (const [key, { topicId = '' }] of deleted) if (this.host.image.topics.has(topicId)) deleted.delete(key)
       const { records, responses, rebalances } = machine.partitionsDeleted([...deleted.values()])
       const gone = new Map<string, MissingPartitions>()
       for (const [key, one] of deleted) {
-        // If this is not written, it is retried after the next load. By then a new topic of that name may have offsets, but these have its id.
+        // If the write fails, the removal is retried after the next load. Defaulting to ZERO_UUID keeps that retry from
+        // removing the offsets of a recreated topic, which carry its ID.
         const again = { topicId: ZERO_UUID, ...one }
         gone.set(key, again)
         deleted.set(key, again)
@@ -260,8 +270,10 @@ export class GroupCoordinator implements Groups {
   }
 
   /**
-   * Removes committed offsets of partitions that do not exist. The topic may have been deleted while the group had no coordinator, and earlier versions
-   * accepted commits for any partition. The broker's metadata is never older than the offsets, because it contains this leadership.
+   * Removes committed offsets of nonexistent partitions. The topic may have been deleted while the group had no
+   * coordinator, and older releases accepted commits for any partition.
+   *
+   * This is safe because our metadata already includes this leadership, so it is at least as new as the offsets.
    */
   private removeOffsetsOfMissing(shard: LoadedShard): void {
     const { image, world } = this.host
@@ -316,13 +328,13 @@ function applyRound(
   countDown()
 }
 
-/** Smaller requests are always accepted, so that one client cannot lock others out. */
+/** Requests below this size bypass the memory limit, so that one client cannot lock the others out. */
 const SMALL_BYTES = 16 * 1024
 const COUNT_INTERVAL_US = 1_000_000
 
 /**
- * Limits the memory for the members of groups. The coordinator keeps their subscriptions and assignments as they are, and a client can name any number of members
- * and groups.
+ * Limits the memory used by group members. The coordinator stores their subscriptions and assignments verbatim, and a
+ * client could create any number of members and groups.
  */
 class MemberMemory {
   private readonly clock: Clock

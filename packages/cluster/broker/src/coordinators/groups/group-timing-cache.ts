@@ -9,13 +9,13 @@ const NOTHING: Properties = new Map()
 export interface GroupSettingsSource {
   readonly image: Pick<ClusterImage, 'configs'>
   readonly nodeId: number
-  /** server.properties */
+  /** The settings from server.properties. */
   readonly file: Properties
 }
 
 /**
- * The current timing of each group. Every heartbeat reads it, so a change applies from the next one. The settings are parsed once per
- * change: the cluster image replaces the settings object of a resource when they change, so comparing the objects is enough.
+ * Caches each group's timeouts and intervals. Every heartbeat reads them, so changes apply from the next heartbeat. The
+ * image replaces a settings object when it changes, so an identity check shows when to parse it again.
  */
 export class GroupTimingCache<Times> {
   private readonly source: GroupSettingsSource

@@ -16,7 +16,10 @@ const NOTHING: Properties = new Map()
 /** The smallest segment size that a topic can have. */
 const MIN_SEGMENT_BYTES = 1024 * 1024
 
-/** The group settings of server.properties. The timing of consumer groups can also be changed dynamically, for all groups or for one. */
+/**
+ * Reads the group settings from server.properties. Consumer group timeouts can also be changed dynamically,
+ * cluster-wide or per group.
+ */
 export function groupsConfig(source: GroupSettingsSource, states: ShareStateStore): GroupsConfig {
   const { file: properties } = source
   const times = new GroupTimingCache(source, effectiveGroupTimes)
@@ -25,7 +28,7 @@ export function groupsConfig(source: GroupSettingsSource, states: ShareStateStor
   const minSessionTimeoutMs = number('group.min.session.timeout.ms')
   return {
     minSessionTimeoutMs,
-    // Files of released versions may have a smaller maximum, with which no member could join a classic group.
+    // Earlier releases accepted a maximum below the minimum. Raise it, or no member could join a classic group.
     maxSessionTimeoutMs: Math.max(minSessionTimeoutMs, number('group.max.session.timeout.ms')),
     initialRebalanceDelayMs: number('group.initial.rebalance.delay.ms'),
     maxSize: number('group.max.size'),
@@ -43,12 +46,11 @@ export function groupsConfig(source: GroupSettingsSource, states: ShareStateStor
   }
 }
 
-/** `offsets.commit.timeout.ms` */
 export function commitTimeoutMs(properties: Properties): number {
   return parseInteger(brokerConfigValue(properties, 'offsets.commit.timeout.ms'))
 }
 
-/** How `__consumer_offsets` is created. */
+/** Returns the settings for creating `__consumer_offsets`. */
 export function offsetsTopicSettings(properties: Properties): InternalTopicSettings {
   return {
     name: OFFSETS_TOPIC,

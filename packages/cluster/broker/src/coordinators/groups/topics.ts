@@ -9,9 +9,9 @@ export class ImageTopics implements TopicsView {
   private readonly image: () => ClusterImage
   /** The number of partitions of each topic after the last change. */
   private counts = new Map<Uuid, number>()
-  /** The topic that each of the last versions changed. */
+  /** The name of the topic that changed in each recent version. */
   private recent: string[] = []
-  /** All groups ask for the same changes. */
+  /** Caches the last lookup of changed topics, because all groups make the same lookup. */
   private asked: { readonly since: number; readonly names: ReadonlySet<string> } | null = null
 
   constructor(image: () => ClusterImage) {
@@ -48,7 +48,8 @@ export class ImageTopics implements TopicsView {
       this.changed(name)
     }
     for (const id of changes.touchedTopics) {
-      // Only a topic that has grown is read, because the image copies a topic that was read at its next change.
+      // Read the topic only if it has gained partitions. Reading a topic forces the image to copy it on its next
+      // change.
       if (this.image().partition(id, this.counts.get(id) ?? 0) === null) continue
       const topic = this.image().topics.get(id)
       if (topic === undefined) continue

@@ -1,6 +1,9 @@
 import { ErrorCode } from '@millrace/base'
 
-/** The error that a client gets when the coordinator could not write its records. As in Kafka, clients then look for the coordinator again or give up. */
+/**
+ * Maps a failed coordinator write to the error for the client. As in Kafka, the client then rediscovers the coordinator
+ * or gives up.
+ */
 export function coordinatorError(error: ErrorCode): ErrorCode {
   switch (error) {
     case ErrorCode.NONE:

@@ -19,20 +19,20 @@ const TIMEOUT_MS = 10_000
 type Handler = (version: number, body: Uint8Array, respond: (body: Uint8Array) => void) => void
 
 interface InFlightRequest {
-  /** Null: the request failed, and may have been executed. */
+  /** Receives the response body, or null if the request failed. A failed request may still have been executed. */
   readonly done: (body: Uint8Array | null) => void
 }
 
 interface Connection {
   readonly stream: PeerStream
-  /** The epoch and address of the broker that it was opened to. */
+  /** The remote broker's epoch and address at the time this connection was opened. */
   readonly target: string
   readonly open: Map<number, InFlightRequest>
 }
 
 /**
- * Requests of Kafka's protocol between brokers, over one connection from each broker to each other one that it needs. A request can get lost with its
- * connection, so it must be safe to retry.
+ * Sends and serves Kafka protocol requests between brokers, with one connection per peer, opened on demand. A request
+ * is lost if its connection breaks, so it must be safe to retry.
  */
 export class BrokerRequests {
   private readonly world: World
@@ -40,10 +40,10 @@ export class BrokerRequests {
   private readonly brokerId: number
   private readonly handlers = new Map<number, Handler>()
   private readonly connections = new Map<number, Connection>()
-  /** Requests to this broker itself. */
+  /** The pending requests that this broker has sent to itself. */
   private readonly own: Connection['open'] = new Map()
   private readonly timeouts: TimeoutQueue
-  /** The newest request of each other broker. */
+  /** The ID of the newest request received from each other broker. */
   private readonly newest = new Map<number, { readonly incarnationId: string; readonly requestId: number }>()
   private nextId = 1
 
@@ -64,8 +64,11 @@ export class BrokerRequests {
   }
 
   /**
-   * Calls `done` once, in a later turn: with null if there is no response within ten seconds, or none is possible. `topics` are the names in the request:
-   * it is not served while the two brokers mean different topics by one of them.
+   * Sends a request and calls `done` once, asynchronously. The response is null if the request fails or takes more than
+   * ten seconds.
+   *
+   * `topics` lists the topic names in the request. The request is not served if the two brokers have different IDs for
+   * any of them.
    */
   // oxlint-disable-next-line max-params -- the receiver, the request with its API and topics, and the callback.
   send<Q, R>(
@@ -146,8 +149,8 @@ export class BrokerRequests {
   }
 
   /**
-   * False for a request that a later one has overtaken, as when its relay was paused. Its sender has abandoned it, and a late marker could end the next
-   * transaction of a producer that keeps its epoch.
+   * Returns false for a request that arrives after a newer one, for example because its relay was paused. The sender
+   * has abandoned it, and a late marker could wrongly end the producer's next transaction in the same epoch.
    */
   private admit({ nodeId, incarnationId }: Hello, requestId: number): boolean {
     const newest = this.newest.get(nodeId)
@@ -156,7 +159,7 @@ export class BrokerRequests {
     return true
   }
 
-  /** All open requests fail. */
+  /** Closes all connections and fails the pending requests. */
   end(): void {
     for (const [brokerId, connection] of this.connections) {
       connection.stream.close('this broker is shutting down')

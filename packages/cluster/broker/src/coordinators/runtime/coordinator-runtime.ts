@@ -27,8 +27,8 @@ export interface CoordinatorKind<Request, Machine extends CoordinatorMachine<Req
 }
 
 /**
- * The part of a coordinator that does not depend on its kind. It has a shard for each partition of the internal topic that this broker leads, and
- * finds the shard for a request.
+ * The logic shared by all kinds of coordinator. It keeps a shard for each partition of the internal topic that this
+ * broker leads, and routes requests to shards.
  */
 export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Request>> implements ShardHost<
   Request,
@@ -61,31 +61,34 @@ export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Requ
     return this.isServing() ? (this.byPartition.get(partition) ?? null) : null
   }
 
-  /** The shard that is responsible for an id, or the error for the client. */
+  /** Returns the shard for a group or transactional ID, or the error to send to the client. */
   shardFor(id: string): Shard<Request, Machine> | ErrorCode {
     const home = this.coordinatorPartition(id)
     if (home === null) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     const shard = this.byPartition.get(home.partition)
     if (shard !== undefined && shard.replica.topicId === home.topicId) return shard
-    // This broker may be leader already and still have to create the replica.
+    // This broker may already be the leader but not have created the replica yet.
     const isLeader = home.leader === this.broker.config.nodeId
     return isLeader ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : ErrorCode.NOT_COORDINATOR
   }
 
-  /** Whether the shard of an id, or any shard for null, is about to load or has just begun to. */
+  /** Whether the shard for `id` is about to load or has just started loading. If `id` is null, checks all shards. */
   isStarting(id: string | null): boolean {
     if (id === null) return [...this.shards()].some(({ isStarting }) => isStarting)
     const shard = this.shardFor(id)
     return typeof shard === 'number' ? shard === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : shard.isStarting
   }
 
-  /** The number of that partition, which is known before the topic exists. */
+  /** Returns the internal topic's partition number for an ID. This works even before the topic exists. */
   partitionOf(id: string): number {
     const { name, partitions } = this.kind.topic
     return this.kind.partitionOf(id, this.broker.image.topicByName(name)?.partitions.length ?? partitions)
   }
 
-  /** The partition whose leader is the coordinator of an id. Null while the topic does not exist; it is then created. */
+  /**
+   * Returns the partition whose leader coordinates an ID. If the internal topic does not exist, starts creating it and
+   * returns null.
+   */
   coordinatorPartition(id: string): PartitionImage | null {
     if (!this.isServing()) return null
     const topic = this.broker.image.topicByName(this.kind.topic.name)
@@ -102,7 +105,8 @@ export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Requ
       machine.role === 'leader' && replica.outOfService === ErrorCode.NONE && replica.settings.isLoading !== true
     const before = this.byPartition.get(partition)
     if (before?.replica === replica && isLeader && before.leaderEpoch === machine.leaderEpoch) return
-    // After the topic was recreated, the old replica may be closed when the new one already has a shard, which must stay.
+    // If the topic was recreated, the old replica may close after the new replica's shard has started. That shard must
+    // not be ended.
     if (before !== undefined && (before.replica === replica || isLeader)) {
       this.byPartition.delete(partition)
       before.end()
@@ -116,7 +120,7 @@ export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Requ
     this.byPartition.clear()
   }
 
-  // For the shards
+  // Methods called by the shards.
 
   get commitTimeoutMs(): number {
     return this.kind.commitTimeoutMs

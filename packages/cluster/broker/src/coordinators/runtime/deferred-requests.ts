@@ -1,7 +1,7 @@
 import { ErrorCode, type World } from '@millrace/base'
 import { TimeoutQueue, KeyedWaiter } from './timeout-queue.ts'
 
-/** Shorter than the timeout of any client. */
+/** How long a request may wait for its shard to load. This is shorter than any client's timeout. */
 const TIMEOUT_MS = 5_000
 
 interface DeferredRequest {
@@ -20,7 +20,7 @@ export class DeferredRequests {
     this.timeouts = new TimeoutQueue(world, TIMEOUT_MS)
   }
 
-  /** Returns a function that drops the request, even after it was sent. */
+  /** Queues a request. Returns a function that cancels it, even after it has been passed to the state machine. */
   add({ send, failed }: Pick<DeferredRequest, 'send' | 'failed'>): () => void {
     const { waiting } = this
     const request: DeferredRequest = { send, failed, drop: () => void waiting.delete(request) }

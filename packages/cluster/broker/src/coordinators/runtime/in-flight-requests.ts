@@ -5,7 +5,7 @@ import { TimeoutQueue, KeyedWaiter } from './timeout-queue.ts'
 /** Receives the outcome of a request: one of the two methods is called once, or none if the request was dropped. */
 export interface Requester<R> {
   completed(response: R): void
-  /** COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR or UNKNOWN_SERVER_ERROR. */
+  /** Called with COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR or UNKNOWN_SERVER_ERROR. */
   failed(error: ErrorCode): void
 }
 
@@ -15,20 +15,20 @@ interface InFlightRequest {
 }
 
 /**
- * The requests of a shard without a response: those that the state machine completes later, and those whose response waits until records are
- * committed. Each gets one response, unless it is dropped.
+ * Tracks a shard's unanswered requests, which are waiting either for the state machine or for their records to commit.
+ * Each request gets exactly one response, unless it is dropped.
  */
 export class InFlightRequests {
   private readonly appends = new PendingAppends()
   private readonly timeouts: TimeoutQueue
-  /** The reply function identifies a request. */
+  /** The unanswered requests, keyed by their reply function. */
   private readonly open = new Map<CoordinatorResponse['reply'], InFlightRequest>()
 
   constructor(world: World, commitTimeoutMs: number) {
     this.timeouts = new TimeoutQueue(world, commitTimeoutMs)
   }
 
-  /** Creates the reply function for a request, which must then be added. */
+  /** Creates the reply function for a request. The caller must then register the request with `add`. */
   replyTo<R>(requester: Requester<R>): Reply<R> {
     const reply = (response: R): void => {
       if (this.open.delete(reply)) requester.completed(response)
@@ -44,12 +44,15 @@ export class InFlightRequests {
     this.open.delete(reply)
   }
 
-  /** Records are being appended in this number of batches. `id` is null when they may belong to any id. */
+  /**
+   * Starts tracking an append of `batches` batches. `id` is the group or transactional ID, or null if the records may
+   * belong to any ID.
+   */
   beginAppend(id: string | null, batches: number): PendingAppend {
     return this.appends.add(id, batches)
   }
 
-  /** Sends the response as soon as all earlier records of its id are committed. */
+  /** Sends a response once all earlier records of its group or transactional ID are committed. */
   respond(response: CoordinatorResponse): void {
     const append = this.appends.lastFor(response.id)
     if (append === null) return response.reply(response.response)
@@ -57,7 +60,7 @@ export class InFlightRequests {
     this.timeouts.add(new KeyedWaiter(append.responses, response, () => this.timedOut(response)))
   }
 
-  /** One batch is committed. After the last one the waiting responses are sent. */
+  /** Called when a batch is committed. After the append's last batch, sends the waiting responses. */
   committed(append: PendingAppend): void {
     assert(append.batches > 0, 'more batches are committed than were appended')
     if (--append.batches > 0) return
@@ -67,7 +70,10 @@ export class InFlightRequests {
     this.timeouts.removeDone()
   }
 
-  /** Fails all requests. If UNKNOWN_SERVER_ERROR was caused by one id, requests of other ids get a retriable error. */
+  /**
+   * Fails all requests. An UNKNOWN_SERVER_ERROR goes only to the ID in `causedBy`, if set, and the other requests get a
+   * retriable error.
+   */
   failAll(error: ErrorCode, causedBy: string | null): void {
     this.appends.clear()
     this.timeouts.clear()
@@ -77,7 +83,7 @@ export class InFlightRequests {
     for (const { id, failed } of requests) failed(causedBy === null || id === causedBy ? error : others)
   }
 
-  /** The records may still be committed, so the client must retry. */
+  /** Fails a request whose commit timed out. The client must retry, because the records may still be committed. */
   private timedOut({ reply }: CoordinatorResponse): void {
     const request = this.open.get(reply)
     this.open.delete(reply)
@@ -85,13 +91,13 @@ export class InFlightRequests {
   }
 }
 
-/** The records of one decision, which are not committed yet, and the responses that wait for them. */
+/** The uncommitted records of one state machine decision, and the responses that wait for them. */
 export class PendingAppend {
   /** Increases with every append of a shard. */
   readonly sequence: number
   /** The group or transactional id that all records belong to; null when they may belong to any. */
   readonly id: string | null
-  /** In the order of the decisions. */
+  /** The waiting responses, in the order in which they were decided. */
   readonly responses = new Set<CoordinatorResponse>()
   /** The number of batches that are not committed. */
   batches: number
@@ -103,7 +109,10 @@ export class PendingAppend {
   }
 }
 
-/** Finds the last uncommitted append of each id, which its responses must wait for. Appends are committed in order. */
+/**
+ * Tracks the last uncommitted append of each group or transactional ID. Appends commit in order, so a response only
+ * needs to wait for that one.
+ */
 class PendingAppends {
   private readonly byId = new Map<string, PendingAppend>()
   private shardWide: PendingAppend | null = null

@@ -7,21 +7,21 @@ import type { BrokerConfig, ControllerLink } from '../../types.ts'
 const VERSION = CreateTopicsApi.versions[1]
 const TIMEOUT_MS = 10_000
 /**
- * A new cluster may start with fewer brokers than it will have, and the topic keeps its number of replicas. So its creation waits this long for
- * as many brokers as there are controllers.
+ * How long topic creation waits for the broker count to reach the controller count. A new cluster's brokers may still
+ * be starting, and the topic keeps its initial replication factor.
  */
 const MAX_WAIT_US = 10_000_000
 
-/** How an internal topic is created. */
+/** The settings for creating an internal topic. */
 export interface InternalTopicSettings {
   readonly name: string
   readonly partitions: number
-  /** The topic gets fewer replicas when there are fewer brokers. */
+  /** The desired replication factor, which is reduced if there are too few brokers. */
   readonly replicas: number
   readonly segmentBytes: number
-  /** Default: that of the cluster. */
+  /** Defaults to the cluster's `min.insync.replicas`. */
   readonly minInSyncReplicas?: number
-  /** Its records are deleted after this time. Default: the topic is compacted instead. */
+  /** The retention time. If omitted, the topic is compacted instead. */
   readonly retentionMs?: number
 }
 
@@ -70,8 +70,10 @@ export class InternalTopic {
   }
 
   /**
-   * The number of replicas for the topic; 0 while more brokers are expected. Brokers that are down now count, because they will follow later. Cordoned
-   * brokers do not, because the controller would reject the topic, and groups would be unavailable until an operator uncordons them.
+   * Returns the topic's replication factor, or 0 while more brokers are expected.
+   *
+   * Brokers that are down count, because they will catch up later. Cordoned brokers do not: the controller would reject
+   * the topic, leaving groups unavailable until they are uncordoned.
    */
   private replicas(): number {
     const { image, config, world } = this.broker
@@ -91,7 +93,7 @@ export class InternalTopic {
       { name: 'segment.bytes', value: String(segmentBytes) },
     ]
     if (retentionMs !== undefined) configs.push({ name: 'retention.ms', value: String(retentionMs) })
-    // With fewer brokers than replicas nothing could be written.
+    // Cap `min.insync.replicas` at the replication factor, or the topic could never be written.
     if (minInSyncReplicas !== undefined)
       configs.push({ name: 'min.insync.replicas', value: String(Math.min(minInSyncReplicas, replicationFactor)) })
     const topic = { name, numPartitions: partitions, replicationFactor, assignments: [], configs }

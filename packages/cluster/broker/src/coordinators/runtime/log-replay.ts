@@ -15,11 +15,11 @@ import type { LogSlice } from '@millrace/storage'
 import type { WorkQueue } from './work-queue.ts'
 import type { CoordinatedReplica } from './coordinated-replica.ts'
 
-/** Coordinators write smaller batches. A larger one may be an attack. */
+/** The limit on a batch's decompressed size. Coordinators never write this much, so a larger batch may be an attack. */
 const MAX_INFLATED_BYTES = 512 * 1024 * 1024
 /**
- * A read before the end of the log returns nothing when compaction replaces the segment files at the same time. After this many empty reads in a
- * row the replay fails. It must not end early, because groups would then lose their offsets.
+ * The replay fails after this many consecutive empty reads. A read can be empty while compaction swaps segment files.
+ * That must not be taken for the end of the log, or groups would lose their offsets.
  */
 const MAX_EMPTY_READS = 100
 
@@ -27,11 +27,14 @@ export interface ReplayDeps {
   readonly replica: CoordinatedReplica
   readonly compute: Compute
   readonly queue: WorkQueue
-  /** Applies a record. Throws when it cannot be read. `producerId` is -1 unless it is part of a client's transaction. */
+  /**
+   * Applies a record, and throws if it is unreadable. `producerId` is -1 unless the record belongs to a client's
+   * transaction.
+   */
   readonly replay: (record: CoordinatorRecord, producerId: number) => void
   /** Applies a marker that ended the transaction of a producer. */
   readonly transactionEnded: (producerId: number, commit: boolean) => void
-  /** Called once, unless the replay is cancelled, with the end of the log or an error. */
+  /** Called once with the log end offset or an error, unless the replay is cancelled. */
   readonly done: (error: Error | null, end: number) => void
 }
 
@@ -136,7 +139,8 @@ export class LogReplay {
 
   private replayRecord({ offset, key, value, headers }: RecordReader, producer: number): void {
     try {
-      // The state machine keeps parts of the value, which must not keep the whole read buffer in memory.
+      // Copy the value, because the state machine retains slices of it, which would keep the whole read buffer in
+      // memory.
       this.deps.replay(
         { key: key as Uint8Array, value: value === null ? null : new Uint8Array(value), headers },
         producer,

@@ -77,11 +77,14 @@ export class ShardLoader<Machine extends CoordinatorMachine<never>> {
     this.unwatch = null
   }
 
-  /** Uncommitted records may still be lost, so the state must not be used until they are committed. */
+  /**
+   * Calls `run` once the high watermark reaches `end`. The loaded state must not be used earlier, because uncommitted
+   * records can still be lost.
+   */
   private whenCommitted(end: number, run: () => void): void {
     const { replica } = this.deps
     const check = (): void => {
-      // A replica notifies a copy of its watchers, so this can still be called after `cancel`.
+      // This can still be called after `cancel`, because the replica iterates over a copy of its watcher list.
       if (this.unwatch !== unwatch || replica.machine.highWatermark < end) return
       unwatch()
       this.unwatch = null

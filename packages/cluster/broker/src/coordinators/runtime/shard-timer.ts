@@ -1,26 +1,26 @@
 import type { Timer, Timers } from '@millrace/base'
 
-/** The maximum delay. The steady clock may differ a little from the clock of the timers. */
+/** Timer delays are capped, because the steady clock can drift slightly from the clock that timers use. */
 const MAX_DELAY_MS = 60 * 60 * 1000
 /** How often to check whether a blocked shard can write again. */
 const BLOCKED_RETRY_MS = 250
 
 export interface TimedShard {
   readonly nowMs: number
-  /** When the shard has something to do; Infinity when nothing is planned. */
+  /** The time of the shard's next scheduled work, or Infinity if there is none. */
   readonly dueMs: number
   /** Whether the shard can write records now. */
   readonly canWrite: boolean
   tick(): void
 }
 
-/** Calls `tick` when something is due, or as soon afterwards as the shard can write. */
+/** Calls `tick` when the shard has work due. If the shard cannot write at that time, waits until it can. */
 export class ShardTimer {
   private readonly timers: Timers
   private readonly shard: TimedShard
   private timer: Timer | null = null
   private atMs = Infinity
-  /** Something is due, but the shard cannot write. */
+  /** Whether work is due but the shard cannot write. */
   private isBlocked = false
 
   constructor(timers: Timers, shard: TimedShard) {
@@ -29,8 +29,8 @@ export class ShardTimer {
   }
 
   /**
-   * Call this when the due time may have changed. A later time does not change the timer, because every heartbeat moves it: the timer then fires
-   * too early and is started again.
+   * Call this when the due time may have changed. The timer is only ever moved earlier, because every heartbeat
+   * postpones the due time. A timer that fires too early is simply restarted.
    */
   update(): void {
     const { dueMs, nowMs } = this.shard
@@ -40,7 +40,7 @@ export class ShardTimer {
     this.start(dueMs - nowMs)
   }
 
-  /** Something is due now. */
+  /** Runs the shard's work now, without waiting for the timer. */
   runNow(): void {
     this.cancel()
     this.isBlocked = !this.shard.canWrite

@@ -21,10 +21,13 @@ import type { WorkQueue } from './work-queue.ts'
 
 /** After this time without a failure, the reload backoff is reset. */
 const STABLE_US = 10_000_000
-/** A load that has taken this long may take much longer, so requests no longer hold up their connections for it. */
+/**
+ * Requests stop waiting for a shard once it has been loading this long. The load may take much longer, and they would
+ * block their connections.
+ */
 const BRIEF_LOAD_US = 2_000_000
 
-/** A request to a coordinator, and who gets the outcome. */
+/** A request to a coordinator, with the callbacks that receive its outcome. */
 export interface ShardRequest<Request, R> extends Requester<R> {
   /** Whether to wait some seconds while the shard is loading; otherwise the request fails with COORDINATOR_LOAD_IN_PROGRESS. */
   readonly waitsForLoading?: boolean
@@ -39,7 +42,7 @@ export interface ShardHost<Request, Machine extends CoordinatorMachine<Request>>
   /** How long a response waits for the commit of its records. */
   readonly commitTimeoutMs: number
   createMachine(): Machine
-  /** False while the broker starts or was paused. */
+  /** False while the broker is starting or recovering from a pause. */
   isServing(): boolean
   /** Called with each result of the state machine, before its records are appended. */
   decided(decision: ReturnType<Machine['handle']>): void
@@ -47,7 +50,10 @@ export interface ShardHost<Request, Machine extends CoordinatorMachine<Request>>
   loaded(shard: Shard<Request, Machine>): void
 }
 
-/** A call of the state machine, which gets the steady time for timeouts, and the times for timestamps and for expiry. */
+/**
+ * A call into the state machine. It uses `nowMs` (steady time) for timeouts, `wallMs` for timestamps and `earliestMs`
+ * for expiry.
+ */
 type Call<Machine> = (machine: Machine, ...times: [nowMs: number, wallMs: number, earliestMs: number]) => Decision
 
 /**
@@ -77,12 +83,12 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
   private readonly timer: ShardTimer
   private readonly createdUs: number
   private phase: 'loading' | 'active' | 'ended' = 'loading'
-  /** Set while the shard is active. */
+  /** The state machine, or null unless the shard is active. */
   private current: Machine | null = null
   /** Calls that wait until the shard can write. */
   private scheduled: (() => void)[] = []
   private activeSinceUs = 0
-  /** Batches that are being appended, also those of discarded state machines. */
+  /** The number of batches being appended, including those from discarded state machines. */
   private batchesInFlight = 0
 
   constructor(host: ShardHost<Request, Machine>, replica: CoordinatedReplica) {
@@ -117,7 +123,8 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
 
   /** Sends a request about a group or transactional id. Returns a function that drops the request; its outcome is then ignored. */
   submit<R>(id: string, call: ShardRequest<Request, R>): () => void {
-    // Scheduled calls come first. For example, offsets of a deleted topic must be removed before a new topic with the same name gets some.
+    // Run scheduled calls first. For example, a deleted topic's offsets must be removed before offsets are committed
+    // for a new topic of the same name.
     this.runScheduled()
     if (this.phase === 'loading' && call.waitsForLoading === true)
       return this.deferred.add({ send: () => this.submit(id, call), failed: (error) => call.failed(error) })
@@ -147,15 +154,19 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
     this.timer.runNow()
   }
 
-  /** Ends the transaction of a client whose records are here. `done` is called when the marker is committed. */
+  /**
+   * Writes the marker for a client transaction that has records in this shard. Calls `done` when the marker is
+   * committed.
+   */
   endTransaction(marker: TransactionMarker, done: (error: ErrorCode) => void): void {
-    // A request that has waited for the load may belong to this transaction. After the marker it would open a hanging transaction.
+    // First run the requests that were waiting for the load. If one belongs to this transaction, running it after the
+    // marker would leave a hanging transaction.
     this.runScheduled()
     const { current, replica } = this
     if (current === null) return done(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     const rejection = replica.transactions.markerError(marker)
     if (rejection !== ErrorCode.NONE) return done(rejection)
-    // Responses that follow wait for the marker, because the state contains its effect already.
+    // Later responses must wait for the marker to commit, because the in-memory state already reflects it.
     const append = this.requests.beginAppend(null, 1)
     this.batchesInFlight++
     current.transactionEnded?.(marker.producerId, marker.commit)
@@ -165,7 +176,7 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
     })
   }
 
-  /** This broker is no longer leader in this epoch. */
+  /** Ends the shard when this broker's leader epoch is over. */
   end(): void {
     if (this.phase === 'ended') return
     this.phase = 'ended'
@@ -194,14 +205,18 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
   // Decisions
 
   /**
-   * While the log accepts no records (too few in-sync replicas, a full disk), the state machine only gets requests that write nothing. Otherwise it
-   * would have to be discarded, and the members of its groups would have to join again.
+   * The reason why the log rejects appends (too few in-sync replicas, a full disk), or NONE. While it does, only
+   * read-only requests reach the state machine. A failed write would discard the state and force all group members to
+   * rejoin.
    */
   private get appendRejection(): ErrorCode {
     return this.replica.produced.appendRejection(-1)
   }
 
-  /** `id` is the one that all records belong to; null when they may belong to any. */
+  /**
+   * Calls the state machine and appends the resulting records. `id` is their group or transactional ID, or null if they
+   * may belong to any ID.
+   */
   private decide(id: string | null, call: Call<Machine>): void {
     const { current, host } = this
     if (current === null) return
@@ -268,8 +283,8 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
   }
 
   /**
-   * An exception in the state machine does not stop the node, unlike other broken invariants. Otherwise one bad group could stop every broker that
-   * becomes its coordinator.
+   * Reloads the shard after an exception in the state machine. Unlike other broken invariants, this does not stop the
+   * node, or one bad group could crash every broker that coordinates it.
    */
   private machineFailed(error: unknown): void {
     this.host.world.log.error({ ...this.fields, error }, 'the coordinator failed; reloading its state from the log')
@@ -320,17 +335,19 @@ function producerIdentity({ producerId, producerEpoch }: TransactionalRecords): 
 
 const NOTHING = (): void => {}
 
-/** The limit for a single record, whatever the topic allows: see {@link recordBatches}. */
+/** The size limit for a single record, regardless of the topic's limit. See {@link recordBatches}. */
 const MAX_BATCH_BYTES = 16 * 1024 * 1024
 
 const NO_HEADERS = [] as const
 
 /**
- * Encodes the records of one decision as batches of at most `maxBytes` (`max.message.bytes` of the topic). Usually this
- * is one batch. Of several, only the first ones may reach the log. A larger record gets its own batch up to
- * {@link MAX_BATCH_BYTES}: Kafka rejects it, and a group whose members send that much can then never complete a
- * rebalance. Followers and readers accept such a batch. Returns null if a record is even larger.
- * `options` name the producer if the records are part of its transaction.
+ * Encodes the records of one decision as batches of at most `maxBytes` (the topic's `max.message.bytes`). There is
+ * usually one batch. If there are several, a failure can leave only a prefix in the log.
+ *
+ * An oversized record gets its own batch, up to {@link MAX_BATCH_BYTES}, which followers and readers accept. (Kafka
+ * rejects it, so such a group can never finish a rebalance.) Returns null if a record is larger still.
+ *
+ * `options` identifies the producer if the records are transactional.
  */
 function recordBatches(
   records: readonly CoordinatorRecord[],

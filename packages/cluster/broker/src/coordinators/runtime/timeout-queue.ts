@@ -1,13 +1,12 @@
 import { type Clock, LIMITS, type Timer, type Timers } from '@millrace/base'
 
-/** An entry of a timeout queue. */
 export interface Waiter {
   /** The entry is no longer waiting. */
   readonly isDone: boolean
   timedOut(): void
 }
 
-/** Waits as long as a set or map has its key. A timeout removes the key. */
+/** A waiter that is pending while its key is in a set or map. A timeout removes the key. */
 export class KeyedWaiter<Key> implements Waiter {
   private readonly open: Set<Key> | Map<Key, unknown>
   private readonly key: Key
@@ -34,7 +33,7 @@ interface Entry {
   readonly untilUs: number
 }
 
-/** Gives everything that waits the same timeout. As the first entry always times out first, one list and one timer are enough. */
+/** A queue in which all waiters have the same timeout. They expire in order, so one list and one timer are enough. */
 export class TimeoutQueue {
   private readonly clock: Clock
   private readonly timers: Timers
@@ -55,7 +54,7 @@ export class TimeoutQueue {
     this.startTimer()
   }
 
-  /** Call this after entries are done, so that they can be freed. The timer keeps running, or each request would start and cancel one. */
+  /** Frees finished entries. The timer keeps running, to avoid starting and cancelling a timer for every request. */
   removeDone(): void {
     while (this.entries[this.head]?.waiting.isDone === true) this.head++
     if (this.head < this.entries.length && this.head < LIMITS.queueCompactionEntries) return

@@ -10,7 +10,7 @@ export class WorkQueue {
     this.timers = timers
   }
 
-  /** Runs a piece of work in a later turn. It returns the number of bytes that it has processed. */
+  /** Runs `work` in a later event loop turn. `work` returns the number of bytes that it processed. */
   add(work: () => number): void {
     this.queue.push(work)
     this.schedule()
@@ -29,7 +29,7 @@ export class WorkQueue {
     let at = 0
     for (let bytes = 0; at < queue.length && bytes < LIMITS.coordinatorTurnBytes; at++)
       bytes += (queue[at] as () => number)()
-    // The rest goes before the work that was added in this turn.
+    // Leftover work goes ahead of any work added during this turn.
     if (at < queue.length) this.queue = [...queue.slice(at), ...this.queue]
     if (this.queue.length > 0) this.schedule()
   }

@@ -10,7 +10,10 @@ import { ShareStateApi, type ShareStateRequest, type ShareStateResponse } from '
 
 /** The smallest segment size that a topic can have. */
 const MIN_SEGMENT_BYTES = 1024 * 1024
-/** A request concerns several share partitions, so all requests of a shard have the same ID and wait for each other's records. */
+/**
+ * All requests to a shard use this one ID, because a request can span several share partitions. They therefore wait for
+ * each other's records to commit.
+ */
 const ANY_STATE = ''
 const WARNING_INTERVAL_US = 60_000_000
 
@@ -45,15 +48,19 @@ export class ShareCoordinator {
     requests.serve(ShareStateApi, (request, respond) => this.serve(request, respond))
   }
 
-  /** The partition that stores the state with this coordinator key. Null while the topic does not exist; it is then created, if all brokers can serve it. */
+  /**
+   * Returns the partition that stores this coordinator key. If the topic does not exist, returns null and starts
+   * creating it, provided that all brokers support share groups.
+   */
   coordinatorPartition(key: string): PartitionImage | null {
     const mayExist = this.broker.image.topicByName(SHARE_STATE_TOPIC) !== null || this.isUpgraded()
     return mayExist ? this.runtime.coordinatorPartition(key) : null
   }
 
   /**
-   * A request that was delayed must not replace what its sender has written since. `BrokerRequests` drops it if the later request came to this broker
-   * too. If that one went to another broker, the coordinator epoch has changed.
+   * Serves a share state request. A delayed request must not overwrite its sender's later writes. If the later request
+   * came to this broker, `BrokerRequests` drops the delayed one. If it went to another broker, the coordinator epoch
+   * has changed.
    */
   private serve(request: ShareStateRequest, respond: (response: ShareStateResponse) => void): void {
     const { partition, coordinatorEpoch, operations } = request
@@ -80,7 +87,10 @@ export class ShareCoordinator {
     this.runtime.end()
   }
 
-  /** The controller checks this too, unless it runs an older release itself. */
+  /**
+   * Whether all brokers support share groups. We cannot rely on the controller's check, because it may itself run an
+   * older release.
+   */
   private isUpgraded(): boolean {
     const { image, world } = this.broker
     const outdated = brokersWithout(image, 'shareGroups')

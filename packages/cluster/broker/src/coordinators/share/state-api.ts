@@ -2,7 +2,7 @@ import { int32, message, type TypeOf } from '@millrace/codec'
 import { type Api, api } from '@millrace/protocol'
 import { stateOperations, stateResults } from '@millrace/share'
 
-/** Far above the keys of Kafka. */
+/** A private API key, far above Kafka's own keys. */
 const KEY = 10_000
 
 const request = message({
@@ -26,11 +26,14 @@ const response = message({
   versions: [0, 0],
   flexible: 0,
   fields: {
-    /** One for each operation, or none if the coordinator is not available. */
+    /** One result per operation, or an empty list if the coordinator is unavailable. */
     results: stateResults,
   },
 })
 export type ShareStateResponse = TypeOf<typeof response>
 
-/** What brokers ask of a share coordinator. It replaces Kafka's APIs 83 to 87, which cannot name the coordinator's epoch. */
+/**
+ * The API through which brokers call a share coordinator. It replaces Kafka's APIs 83 to 87, which have no field for
+ * the coordinator epoch.
+ */
 export const ShareStateApi: Api<ShareStateRequest, ShareStateResponse> = api(request, response)

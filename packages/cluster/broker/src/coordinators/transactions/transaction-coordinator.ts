@@ -26,8 +26,8 @@ export interface TransactionCoordinatorDeps {
 }
 
 /**
- * How long a response waits for the commit of its records. A retried InitProducerId writes another record, so no
- * producer could start on a disk that is slower than this. It is just below the default request timeout of clients.
+ * How long a response waits for its records to commit: just below the clients' default request timeout. It must be
+ * long, because each InitProducerId retry writes a new record, so no producer could start if commits took longer.
  */
 const COMMIT_TIMEOUT_MS = 25_000
 
@@ -45,7 +45,7 @@ export class TransactionCoordinator implements Transactions {
     this.runtime = new CoordinatorRuntime(broker, {
       topic: transactionTopicSettings(properties),
       commitTimeoutMs: COMMIT_TIMEOUT_MS,
-      // The hash of group ids and of transactional ids is the same.
+      // Transactional IDs are hashed to partitions in the same way as group IDs.
       partitionOf: groupPartition,
       createMachine: () =>
         createTransactionShard(config, {
@@ -127,7 +127,7 @@ function transactionsConfig(properties: Properties): TransactionsConfig {
   }
 }
 
-/** How `__transaction_state` is created. */
+/** Returns the settings for creating `__transaction_state`. */
 function transactionTopicSettings(properties: Properties): InternalTopicSettings {
   const number = (name: string): number => parseInteger(brokerConfigValue(properties, name))
   return {

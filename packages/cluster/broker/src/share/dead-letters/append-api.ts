@@ -2,7 +2,7 @@ import { bytes, int16, int32, message, type TypeOf, uuid } from '@millrace/codec
 import { api } from '@millrace/protocol'
 import type { Replicas } from '../../types.ts'
 
-/** Follows the key of `ShareStateApi`. */
+/** A private API key, the next one after that of `ShareStateApi`. */
 const COMMON = { key: 10_001, versions: [0, 0], flexible: 0 } as const
 
 const request = message({
@@ -22,6 +22,6 @@ export function appendDeadLetters(
 ): void {
   const replica = replicas.findById(topicId, partition)
   if (typeof replica === 'number') return respond({ errorCode: replica })
-  // The batch is a view of the frame, and the log keeps it.
+  // Copy the batch, because the log retains it and it is a view of the network frame.
   replica.produced.append(new Uint8Array(batch), -1, (errorCode) => respond({ errorCode }))
 }

@@ -2,7 +2,7 @@ import { LIMITS } from '@millrace/base'
 import { BATCH_HEADER_BYTES, type BatchRecord, encodeBatch, type NewRecord, recordBytes } from '@millrace/records'
 import type { UndeliverableRecords } from '@millrace/share'
 
-/** Kafka's texts, by which tools tell the causes apart. */
+/** These messages match Kafka's, because tools use them to tell the causes apart. */
 const MESSAGES = {
   rejected: 'Offset rejected by client.',
   exhausted: 'Offset delivery count exceeded the threshold.',
@@ -34,13 +34,16 @@ export class DeadLetterBatch {
   }
 
   /**
-   * Adds the dead letter with a copy of `original`, or `bare` with only the headers of the failure if there is none or no batch could hold it. Adds nothing
-   * if the batch is `full`, which an empty one never is.
+   * Adds a dead letter, and returns the outcome:
+   *
+   * - `copied`: it contains a copy of `original`.
+   * - `bare`: it has only the failure headers, because `original` is missing or too large for any batch.
+   * - `full`: nothing was added. An empty batch is never full.
    */
   add(failure: Failure, original: BatchRecord | undefined): 'copied' | 'bare' | 'full' {
     const { timestamp, letters, maxBytes } = this
     const headers = buildHeaders(failure)
-    // Kafka drops the record's own headers. They are kept here so that it can be sent back unchanged.
+    // Unlike Kafka, keep the original headers, so that the record can be sent back to its topic unchanged.
     const copy = original && { ...original, timestamp, headers: [...original.headers, ...headers] }
     const fits = copy !== undefined && BATCH_HEADER_BYTES + recordBytes(copy, 0, 0) <= maxBytes
     const letter = fits ? copyRecord(copy) : { timestamp, key: null, value: null, headers }
@@ -56,7 +59,7 @@ export class DeadLetterBatch {
   }
 }
 
-/** Views would keep the whole batch of each original in memory. */
+/** Deep-copies a record, because a view would keep its whole source batch in memory. */
 function copyRecord({ timestamp, key, value, headers }: BatchRecord): NewRecord {
   const copyBytes = (bytes: Uint8Array | null): Uint8Array | null => bytes && new Uint8Array(bytes)
   const own = headers.map((header) => ({ key: header.key, value: copyBytes(header.value) }))

@@ -9,31 +9,33 @@ import { DeadLetterBatch } from './dead-letter-batch.ts'
 import { readSourceRecords, type SourceRecords } from './source-records.ts'
 import { RateLimitedWarnings } from './warnings.ts'
 
-/** No batch is begun while this many bytes wait for their commit. */
+/** No new batch is started while this many bytes are uncommitted. */
 const MAX_BYTES_IN_FLIGHT = 32 * 1024 * 1024
 
 export interface DeadLetterWriterDeps extends DestinationsBroker, Pick<BrokerContext, 'world' | 'replicas'> {
   readonly requests: Pick<BrokerRequests, 'send' | 'serve'>
-  /** False once the broker stops, when no request may be sent any more. */
+  /** False once the broker is stopping and may no longer send requests. */
   serving(): boolean
 }
 
-/** One call of `write`. */
+/** The state of one `write` call. */
 interface Job {
   readonly key: SharePartitionKey
   readonly source: Replica
   readonly records: UndeliverableRecords
   readonly copiesRecords: boolean
   readonly done: (error: ErrorCode, written: number) => void
-  /** The first offset that is in no batch yet. */
+  /** The first offset that has not been added to a batch yet. */
   next: number
-  /** The number of its dead letters that are committed. */
+  /** The number of this job's dead letters that are committed. */
   written: number
-  /** Why the record at `next` cannot be read. The job fails with it once the dead letters before are committed. */
+  /**
+   * The error from reading the record at `next`. The job fails with it after the earlier dead letters are committed.
+   */
   readError: ErrorCode
 }
 
-/** The jobs for one dead letter partition, in order. It exists while it has any. */
+/** The ordered jobs for one dead letter partition. A queue is removed when it becomes empty. */
 interface Queue {
   readonly name: string
   readonly jobs: Set<Job>
@@ -49,7 +51,7 @@ export class DeadLetterWriter implements ShareDeadLetters {
   private readonly warnings: RateLimitedWarnings
   private readonly destinations: Destinations
   private readonly queues = new Map<string, Queue>()
-  /** The queues that wait for their turn. */
+  /** The queues that are waiting to fill their next batch. */
   private readonly ready = new Set<Queue>()
   private isFilling = false
   private bytesInFlight = 0
@@ -155,7 +157,10 @@ export class DeadLetterWriter implements ShareDeadLetters {
     this.serveNextQueue()
   }
 
-  /** After an error the waiting jobs fail too, so that none waits for a chain of timeouts. */
+  /**
+   * Handles the result of a batch. On an error, all queued jobs fail too, so that they do not time out one after
+   * another.
+   */
   private sent(queue: Queue, error: ErrorCode): void {
     for (const job of queue.jobs) {
       if (error === ErrorCode.NONE) job.written = job.next - job.records.firstOffset

@@ -10,7 +10,7 @@ import type { RateLimitedWarnings } from './warnings.ts'
 
 const CREATE_VERSION = CreateTopicsApi.versions[1]
 const CREATE_TIMEOUT_MS = 10_000
-/** A batch must fit into one frame between nodes, whatever the topic allows. */
+/** A batch must fit into one inter-node frame, regardless of the topic's size limit. */
 const MAX_BATCH_BYTES = 15 * 1024 * 1024
 
 /** Where and how the dead letters of a share partition are written. */
@@ -33,7 +33,7 @@ export class Destinations {
     this.warnings = warnings
   }
 
-  /** Null if the group has no dead letters. */
+  /** Returns the group's settings, or null if it has no dead letter topic. */
   settingsFor(groupId: string): (ShareSettings & { readonly deadLetterTopic: string }) | null {
     const { image } = this.broker
     if (shareVersion(image) < DEAD_LETTERS_LEVEL) return null
@@ -42,7 +42,10 @@ export class Destinations {
     return deadLetterTopic === null ? null : { ...settings, deadLetterTopic }
   }
 
-  /** NONE if the group has no dead letters, and another error code if its topic cannot be used now. */
+  /**
+   * Returns where to write a share partition's dead letters. Returns NONE if the group has no dead letter topic, or an
+   * error code if that topic is unusable.
+   */
   of({ groupId: group, partition }: SharePartitionKey): Destination | ErrorCode {
     const settings = this.settingsFor(group)
     if (settings === null) return ErrorCode.NONE

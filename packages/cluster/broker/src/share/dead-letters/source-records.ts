@@ -11,12 +11,12 @@ import {
 import type { LogSlice } from '@millrace/storage'
 import type { Replica } from '../../types.ts'
 
-/** The records of a batch that is larger when it is decompressed are not copied. */
+/** If a batch decompresses to more than this, its records are not copied into dead letters. */
 const MAX_INFLATED_BYTES = 128 * 1024 * 1024
-/** A read returns at least one batch. */
+/** Limits that read exactly one batch, since a read always returns at least one. */
 const ONE_BATCH = { maxBytes: 1, currentLeaderEpoch: -1, isolation: 0 } as const
 
-/** The records of consecutive offsets of a log. Those that were deleted, or cannot be decoded, are missing. */
+/** The records in a range of offsets, except those that were deleted or cannot be decoded. */
 export interface SourceRecords {
   readonly replica: Replica
   readonly firstOffset: number
@@ -24,7 +24,7 @@ export interface SourceRecords {
   readonly byOffset: ReadonlyMap<number, BatchRecord>
 }
 
-/** Reads the batch with `offset`, from there on. Calls `done` once, possibly at once. */
+/** Reads the records from `offset` to the end of its batch. Calls `done` once, possibly synchronously. */
 // oxlint-disable-next-line max-params -- the decompressor, the log position and the callback.
 export function readSourceRecords(
   compute: Compute,
@@ -37,7 +37,8 @@ export function readSourceRecords(
   const { error, offset: logStart } = replica.earliestOffset(-1)
   if (error !== ErrorCode.NONE) return done(error)
   if (offset < logStart) return found(logStart, [])
-  // A new leader may not know yet that the offset is committed. A remote record is downloaded until the next attempt, so that other groups do not wait.
+  // Fail now and retry later, so that other groups are not blocked. Either a new leader does not yet know that the
+  // offset is committed, or the record is still being downloaded.
   if (replica.fetchState(offset, ONE_BATCH).availableBytes === 0) return done(ErrorCode.OFFSET_NOT_AVAILABLE)
   const read: Done<LogSlice> = (failure, slice) => {
     const batch = failure === null ? slice.parts[0] : undefined
@@ -50,7 +51,7 @@ export function readSourceRecords(
   if (slice !== null) read(null, slice)
 }
 
-/** Gives null if another attempt may succeed. */
+/** Decodes a batch. The result is null after a transient failure. */
 function decodeBatch(
   compute: Compute,
   batch: Uint8Array,

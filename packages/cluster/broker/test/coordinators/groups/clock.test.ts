@@ -19,7 +19,7 @@ class Coordinated {
   private readonly topicId = this.broker.image.addTopic('t', [{}]).id
   private coordinator: GroupCoordinator | null = null
 
-  /** The clock of the machine is wrong by some days while the broker starts, and is set right a moment later. */
+  /** Starts the broker with a clock that is off by `wrongDays`, and corrects the clock shortly afterwards. */
   start(wrongDays = 0): void {
     const { world } = this
     world.time.jumpWall(wrongDays * DAY_MS)
@@ -45,7 +45,7 @@ class Coordinated {
     return outcomes[0]
   }
 
-  /** Returns the error. */
+  /** Commits an offset, and returns the error code. */
   commit(offset: number): ErrorCode | undefined {
     const { topicId } = this
     const outcome = this.ask<OffsetCommitResponse>((reply) => commitByHand({ groupId, topicId, offset }, reply))

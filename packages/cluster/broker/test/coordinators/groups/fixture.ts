@@ -25,16 +25,16 @@ export class FakeShard implements GroupShard {
   readonly offsets = new Map<string, string>()
   readonly asked: GroupRequest[] = []
   readonly ticks: number[] = []
-  /** What clients have sent about the members of each group. */
+  /** The size of the member metadata that each group reports. */
   memberBytes = 0
-  /** Deleted partitions as `topic/first partition`. */
+  /** The deleted partitions, formatted as `<topic>/<first partition>`. */
   readonly gone: string[] = []
   parked: CoordinatorResponse[] = []
   loadedAtMs = -1
   nextDueMs = Infinity
   /** The result of the next tick. */
   due: Partial<GroupDecision> = {}
-  /** Additional parts of the next result. */
+  /** Extra fields to merge into the next decision. */
   more: Partial<GroupDecision> = {}
   fails: Error | null = null
 
@@ -140,7 +140,7 @@ export class FakeShard implements GroupShard {
   }
 }
 
-/** Each group has one offset, for a topic with the name of the group. */
+/** Returns a group with one committed offset, for the topic that has the group's name. */
 function viewOf(groupId: string, memberBytes = 0): GroupView {
   return {
     groupId,

@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest'
 import { logRecord, TestReplica } from '../runtime/test-replica.ts'
 import { GroupFixture } from './fixture.ts'
 
-/** Appends committed records, as a former leader did. */
+/** Appends committed records, as if a previous leader had written them. */
 function leave(
   replica: TestReplica,
   records: readonly [key: string | null, value: string | null][],
@@ -266,7 +266,7 @@ describe('while a partition is loading', () => {
     fixture.replica.appendError = ErrorCode.NONE
     fixture.world.time.pass(10_000)
     expect(fixture.shards.map(({ gone }) => gone)).toEqual([['again/0'], ['again/0']])
-    // Now it is written, so the next deletion does not repeat it.
+    // The removal has now been written, so the next topic deletion does not repeat it.
     fixture.changes(({ deletedTopics }) => deletedTopics.set(otherId, 'other'))
     fixture.world.time.pass(10)
     expect(fixture.shard.gone).toEqual(['again/0', 'other/0'])

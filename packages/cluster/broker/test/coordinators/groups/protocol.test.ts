@@ -330,7 +330,7 @@ describe("a consumer group (KIP-848) over Kafka's protocol", () => {
     const changes = new MetadataDelta()
     changes.add({ all: false, partitions: [more], createdTopics: [], deletedTopics: [], brokers: [], configs: [] })
     coordinator.imageChanged(changes)
-    // There is at most one assignment per second.
+    // Wait, because the coordinator computes at most one assignment per second.
     world.time.pass(1100)
     const grown = client.ask(ConsumerGroupHeartbeatApi, 1, beat('m1', joined.memberEpoch))
     expect(grown.memberEpoch).toBeGreaterThan(joined.memberEpoch)

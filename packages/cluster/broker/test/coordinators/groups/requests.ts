@@ -24,7 +24,7 @@ export interface CommitByHand {
   readonly offset: number
 }
 
-/** A commit for the topic `t` without a member. */
+/** Builds an offset commit for topic `t` from a client that is not a group member. */
 export function commitByHand(
   { groupId, topicId, partition = 0, offset }: CommitByHand,
   reply: Reply<OffsetCommitResponse>,
@@ -42,7 +42,7 @@ export function commitByHand(
   }
 }
 
-/** Commits an offset for the topic `t` without a member. */
+/** Commits an offset for topic `t` without joining the group. */
 export async function commit(
   broker: TestBroker,
   offset: number,

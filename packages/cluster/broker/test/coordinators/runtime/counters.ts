@@ -17,7 +17,7 @@ export const TOPIC = '__counters'
 /** A counter is removed when nothing was added to it for this time. */
 export const LIFETIME_MS = 10_000
 
-/** `add` returns the new value, `get` the present one, and `await` the next one. */
+/** `add` responds with the new value and `get` with the current value. `await` responds when the value next changes. */
 export interface CounterRequest {
   readonly kind: 'add' | 'get' | 'await' | 'crash'
   readonly id: string
@@ -32,7 +32,7 @@ interface Counter {
 
 const text = new TextDecoder()
 
-/** The smallest useful state machine: counters with names. A counter that is 0 does not exist. */
+/** A minimal coordinator state machine that stores named counters. A counter that is 0 is not stored. */
 export class Counters implements CoordinatorMachine<CounterRequest> {
   readonly values = new Map<string, number>()
   private readonly dueMs = new Map<string, number>()
@@ -107,16 +107,16 @@ function encode({ id, value }: Counter): CoordinatorRecord {
   return logRecord(id, value === null ? null : String(value))
 }
 
-/** The outcomes of a request: a value or the name of an error. There must never be more than one. */
+/** The outcomes that a request received, each a value or an error name. There must never be more than one. */
 export type Outcomes = (number | string)[]
 
-/** A coordinator of counters on a broker that can be leader of its only partition, in virtual time. */
+/** A counter coordinator on a broker with a single internal partition, in virtual time. */
 export class CounterFixture {
   readonly world: TestWorld = testWorld()
   readonly broker = new FakeBroker(this.world)
   readonly coordinator: CoordinatorRuntime<CounterRequest, Counters>
   readonly replica: TestReplica
-  /** All state machines so far. */
+  /** Every state machine that has been created. */
   readonly machines: Counters[] = []
   /** Counters whose removal is committed. */
   readonly expired: string[] = []
@@ -141,7 +141,7 @@ export class CounterFixture {
     )
   }
 
-  /** The replica of a new topic; an existing topic is replaced. */
+  /** Creates or recreates the topic, and returns its replica. */
   newReplica(id?: Uuid): TestReplica {
     if (id !== undefined) this.broker.image.topics.delete(id)
     return new TestReplica(this.world, this.broker.image.addTopic(TOPIC, [{}]), 0)

@@ -14,7 +14,7 @@ function replicated(): CounterFixture {
   return fixture
 }
 
-/** Appends committed records, as a former leader did. */
+/** Appends committed records, as if a previous leader had written them. */
 function appendOld(replica: TestReplica, ...records: readonly [id: string, value: string | null][]): void {
   const batch = encodeBatch(records.map(([id, value]) => ({ timestamp: 1, ...logRecord(id, value) })))
   setBaseOffset(batch, 0, replica.endOffset)

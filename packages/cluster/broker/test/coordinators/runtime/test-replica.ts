@@ -8,13 +8,13 @@ export class TestReplica extends FakeReplica implements CoordinatedReplica {
   role: 'leader' | 'follower' | 'none' = 'leader'
   outOfService: ErrorCode = ErrorCode.NONE
   maxMessageBytes = 1024 * 1024
-  /** This many reads of the log return nothing, whatever their offset is. */
+  /** The number of upcoming log reads that will return nothing. */
   emptyReads = 0
   readonly log: CoordinatedReplica['log'] = logOf(this)
   readonly machine: CoordinatedReplica['machine'] = machineOf(this)
   readonly settings = settingsFor(this)
 
-  /** The reason why appends are refused beforehand. `appendError` lets them fail later. */
+  /** The error with which appends are rejected up front. Use `appendError` to make them fail later. */
   refusal: ErrorCode = ErrorCode.NONE
 
   appendRejection(): ErrorCode {

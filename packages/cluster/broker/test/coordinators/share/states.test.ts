@@ -5,7 +5,7 @@ import { VirtualCluster } from '../../virtual-cluster.ts'
 
 const { NONE, COORDINATOR_NOT_AVAILABLE, UNKNOWN_TOPIC_OR_PARTITION } = ErrorCode
 
-/** Broker 1 leads the topic `t` and asks. Broker 2 coordinates, and broker 3 follows it. */
+/** Broker 1 leads topic `t` and sends the requests. Broker 2 is the share coordinator, and broker 3 is its follower. */
 async function setUp(seed: string) {
   const cluster = new VirtualCluster(seed, 3)
   await cluster.topic(SHARE_STATE_TOPIC, [[2, 3]])

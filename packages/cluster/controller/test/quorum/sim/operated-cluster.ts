@@ -6,7 +6,7 @@ import { SimMachine } from '../../sim-machine.ts'
 import { PORT, SimNode, type SimHooks } from './sim-node.ts'
 
 const STEP_US = 20_000
-/** The leader gets a new entry once in this number of steps. */
+/** A new entry is proposed once per this many simulation steps. */
 const STEPS_PER_ENTRY = 5
 const CALM = {
   delayMinUs: 100,
@@ -18,11 +18,11 @@ const CALM = {
 }
 
 /**
- * A cluster whose operator stops, starts, moves and replaces its nodes at random, in virtual time. It began with the first nodes, which are the
- * only ones that all files name, and has grown.
+ * Simulates an operator who randomly stops, starts, moves and replaces nodes, in virtual time. The cluster has grown,
+ * but the settings list only its initial nodes.
  *
- * What must hold is simple: there is one cluster id, entries stay, and when everything runs again there is a leader. What the operator may do is
- * limited by what nodes can know, see `replaceDisk` and `startSecond`.
+ * The invariants: there is one cluster ID, committed entries are never lost, and there is a leader once all nodes are
+ * running. Operations are limited to those that the nodes can detect; see `replaceDisk` and `startSecond`.
  */
 export class OperatedCluster {
   readonly schedule: SimSchedule
@@ -36,12 +36,12 @@ export class OperatedCluster {
   readonly #ids: readonly number[]
   readonly #first: readonly number[]
   readonly #machines = new Map<number, SimMachine>()
-  /** The machines' names in the network, which are in all files. */
+  /** The host name of each node, as listed in all nodes' settings. */
   readonly #hosts = new Map<number, string>()
   readonly #nodes = new Map<number, SimNode>()
-  /** A second node with the id of another one. */
+  /** An extra node that duplicates the ID of another node. */
   #second: SimNode | null = null
-  /** The disk of a node that starts without it at present. */
+  /** The disk that has been temporarily removed from a node. */
   #missing: { readonly id: number; readonly disk: SimMachine } | null = null
   readonly #clusterIds = new Set<string>()
   /** A backup of the first node from before the cluster grew. */
@@ -68,7 +68,7 @@ export class OperatedCluster {
     this.#until('all votes', () => this.#isWhole)
   }
 
-  /** Does something at random, and lets the cluster work for a while. */
+  /** Performs a random operation, then lets the cluster run for a while. */
   operate(): void {
     const operations = {
       kill: () => this.#kill(this.#any()),
@@ -83,13 +83,16 @@ export class OperatedCluster {
     }
     const names = Object.keys(operations) as (keyof typeof operations)[]
     const name = names[this.#random.below(names.length)] as keyof typeof operations
-    // During the operation an entry is on its way.
+    // Propose an entry first, so that one is in flight during the operation.
     this.#write()
     if (operations[name]() !== false) this.counts.set(name, (this.counts.get(name) ?? 0) + 1)
     this.#run(100_000 + this.#random.below(6_000_000))
   }
 
-  /** Makes everything whole, and starts all nodes with the present files. Then all vote, and have everything that was committed. */
+  /**
+   * Repairs all faults and starts every node with the current settings. All nodes must then be voters and have every
+   * committed entry.
+   */
   end(): void {
     this.#stopSecond()
     this.#returnDirectory()
@@ -101,7 +104,7 @@ export class OperatedCluster {
     this.#until('all entries on all nodes', () => [...this.#nodes.values()].every(hasAll))
   }
 
-  // What the operator does. An operation that is not possible now returns false.
+  // The operator's actions. Each returns false if it is not possible right now.
 
   #start(id: number): void {
     this.#nodes.set(id, this.#newNode(id, this.#machine(id), this.#hosts.get(id) as string))
@@ -114,7 +117,7 @@ export class OperatedCluster {
     return node !== undefined
   }
 
-  /** Gives nodes other addresses, which are in all files from then on. Running nodes have read their files before. */
+  /** Moves nodes to new addresses and updates all settings. Nodes that are already running keep their old settings. */
   #move(ids: readonly number[]): void {
     for (const id of ids) this.#kill(id)
     for (const id of ids) this.#hosts.set(id, this.#newHost(id))
@@ -122,8 +125,8 @@ export class OperatedCluster {
   }
 
   /**
-   * Only when all others run: a majority must keep its disks, and a node with an empty disk whose file names only itself can hear of its
-   * cluster only from them.
+   * Replaces a node's disk, but only while all other nodes are running. A majority must keep its data, and an empty
+   * node whose settings list only itself can learn of the cluster only from its peers.
    */
   #replaceDisk(id: number): boolean {
     if (!this.#isWhole) return false
@@ -134,7 +137,7 @@ export class OperatedCluster {
     return true
   }
 
-  /** The first node gets its old disk back, and is started when the others have a leader. */
+  /** Restores node 1 from its backup, and starts it once the other nodes have a leader. */
   #restore(): boolean {
     const copy = this.#backup?.machine === this.#machine(1) ? this.#backup.copy : null
     if (copy === null || !this.#isWhole) return false
@@ -147,7 +150,10 @@ export class OperatedCluster {
     return true
   }
 
-  /** The directory of the metadata log is empty for a while. The other directories have the id of the cluster and the addresses of its controllers. */
+  /**
+   * Temporarily empties a node's metadata log directory. Its other directories still have the cluster ID and the
+   * controller addresses.
+   */
   #loseDirectory(id: number): boolean {
     if (this.#missing !== null) return this.#returnDirectory()
     if (!this.#isWhole) return false
@@ -169,7 +175,10 @@ export class OperatedCluster {
     return true
   }
 
-  /** Starts a node with a copied file and an empty disk. It can know that its id is in use only if the other one runs, which keeps its vote. */
+  /**
+   * Starts a duplicate node with copied settings and an empty disk. The original must be running for the conflict to be
+   * detected, and keeps its vote.
+   */
   #startSecond(id: number): boolean {
     if (!this.#isWhole) return false
     const votes = (): string => JSON.stringify(this.#leader?.quorum.status.voters.map(({ directoryId }) => directoryId))
@@ -245,7 +254,7 @@ export class OperatedCluster {
     if (this.#isWriting) this.#leader?.propose(`text ${this.#names++}`)
   }
 
-  // The course of time.
+  // Advancing time.
 
   #run(us: number): void {
     for (const endUs = this.schedule.nowUs + us; this.schedule.nowUs < endUs;) {
@@ -265,7 +274,7 @@ export class OperatedCluster {
     }
   }
 
-  /** There is one cluster, and no node stops by itself. */
+  /** Checks that there is only one cluster, and that no node has stopped itself. */
   #check(): void {
     const nodes = [...this.#nodes.values(), ...(this.#second === null ? [] : [this.#second])]
     for (const { id, quorum, fatal } of nodes) {
@@ -279,7 +288,7 @@ export class OperatedCluster {
     return [...this.#nodes.values()].find(({ leadership }) => leadership.kind === 'leader') ?? null
   }
 
-  /** Whether all nodes run, have their votes and follow the leader, and no second node is there. */
+  /** Whether all nodes are running voters that follow the leader, and no duplicate node exists. */
   get #isWhole(): boolean {
     const { voters = [], learners = [] } = this.#leader?.quorum.status ?? {}
     const isVoter = ({ id, quorum }: SimNode): boolean => {
@@ -300,7 +309,7 @@ export class OperatedCluster {
     )
   }
 
-  /** Makes a node that is not in the files a voter. */
+  /** Promotes an observer, which the settings do not list, to voter. */
   #addObserver(): void {
     const [voter] = this.#leader?.quorum.status.learners ?? []
     if (voter === undefined) return

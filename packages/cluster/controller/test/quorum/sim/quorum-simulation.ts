@@ -12,7 +12,7 @@ import type { Leadership } from '../../../src/quorum/types.ts'
 import { SimMachine } from '../../sim-machine.ts'
 import { hashOf, hostOf, SimNode, type SimHooks, type SimState } from './sim-node.ts'
 
-/** After this time a removal is committed, or given up. */
+/** A voter removal is either committed or abandoned within this time. */
 const REMOVAL_US = 10_000_000
 const STEP_US = 20_000
 const NETWORK: NetworkFaults = {
@@ -31,8 +31,14 @@ interface Truth {
 }
 
 /**
- * Members of a quorum in virtual time, with power cuts, damaged disks and network partitions. After every event: all members apply the same entry at an
- * index, every snapshot equals the state at its index, a term has one leader, committed entries stay, and all members belong to one cluster.
+ * Simulates a quorum in virtual time, with power failures, damaged disks and network partitions. After every event it
+ * checks that:
+ *
+ * - all members apply the same entry at each index
+ * - every snapshot matches the state at its index
+ * - each term has at most one leader
+ * - committed entries are never lost
+ * - all members belong to one cluster
  */
 export class QuorumSimulation {
   readonly seed: number
@@ -48,14 +54,14 @@ export class QuorumSimulation {
   readonly #ids: SeededRandom
   readonly #snapshotMaxBytes: number
   readonly #faults: number
-  /** The other nodes become voters only when they are added. */
+  /** The number of initially configured voters. The other nodes must be added explicitly. */
   readonly #configured: number
   /** The committed entries by index, with the state after each. */
   readonly #truth = new Map<number, Truth>()
   #lastIndex = 0
   readonly #leaders = new Map<number, number>()
   #clusterIds = new Set<string>()
-  /** The last entry (index and term) that each identity acknowledged, also after it lost its disk. */
+  /** The last entry (index and term) that each identity acknowledged, remembered even after its disk is lost. */
   readonly #acknowledged = new Map<string, Map<number, number>>()
   #proposals = 0
   /** When a removal of a voter was last requested. */
@@ -80,7 +86,7 @@ export class QuorumSimulation {
     return this.#truth.size
   }
 
-  /** A hash over the run. Two runs with the same seed must have the same one. */
+  /** A hash of the run's outcome, which must be identical for the same seed. */
   get fingerprint(): string {
     const states = [...this.nodes.values()].map((node) => `${node.id}:${node.index}:${node.state.hash}`)
     return `${this.schedule.events} ${this.schedule.nowUs} ${states.join(' ')}`
@@ -96,7 +102,7 @@ export class QuorumSimulation {
     }
   }
 
-  /** Measures in virtual time how long a group without faults has no leader after its leader was killed. */
+  /** Kills the leader of a healthy quorum, and measures the virtual time until there is a new one. */
   failoverMs(): number {
     for (let id = 1; id <= this.size; id++) this.#start(id)
     while (!this.#whole()) this.#run(STEP_US)
@@ -112,7 +118,7 @@ export class QuorumSimulation {
     this.network.healAll()
     for (const machine of this.#machines.values()) machine.slowDisk(0)
     for (let at = 0; at < 3000; at++) {
-      // Some of these members were asked to stop earlier and have only stopped now.
+      // Restart members on every step, because a stop that was requested earlier may only now have completed.
       for (let id = 1; id <= this.size; id++) if (!this.nodes.has(id)) this.#start(id)
       this.#run(STEP_US)
       this.#add()
@@ -121,7 +127,7 @@ export class QuorumSimulation {
     throw new Error(`the members do not agree: ${this.describe()}`)
   }
 
-  /** The disk of the leader hangs for good. Another one must commit within four seconds. */
+  /** Makes the leader's disk hang permanently, and checks that a new leader commits within four seconds. */
   outliveDisk(): void {
     const sick = this.#leader() as SimNode
     const before = this.#lastIndex
@@ -161,7 +167,7 @@ export class QuorumSimulation {
     }
   }
 
-  /** A leader is never confirmed if a later one existed when it asked. */
+  /** Checks that a leader's confirmation never succeeds if a newer leader existed when it was requested. */
   #confirm({ id, machine, quorum, leadership }: SimNode): void {
     const isReplaced = leadership.term < Math.max(...this.#leaders.keys())
     const confirmed = (): void => {
@@ -268,7 +274,7 @@ export class QuorumSimulation {
   }
 
   #remove(): void {
-    // With a voter that lost its disk, the remaining ones could be too few.
+    // Do not remove a voter while another is recovering from a lost disk, or no majority might remain.
     if (!this.#whole() && this.#waitsForSwap !== null) return
     const leader = this.#leader()
     const voters = leader?.quorum.status.voters ?? []
@@ -290,9 +296,9 @@ export class QuorumSimulation {
   /** Only one disk may lose data at a time, because a majority must have every committed entry. */
   #lose(loss: (id: number) => void, name: string): void {
     if (this.size < 3 || !this.#whole()) return
-    // A removal that is not committed yet would leave too few.
+    // Lose no disk while a voter removal may be pending, or no majority might remain.
     if (this.schedule.nowUs - this.#removalUs < REMOVAL_US) return
-    // Damage that no node has found yet would be a second loss.
+    // Lose no disk while another has undetected damage, because that would be two losses at once.
     if ([...this.#machines.values()].some(({ storage }) => !storage.intact)) return
     const victim = this.#anyId()
     const node = this.nodes.get(victim)
@@ -398,7 +404,7 @@ export class QuorumSimulation {
     const known = this.#leaders.get(state.term) ?? node.id
     if (known !== node.id) throw new Error(`nodes ${known} and ${node.id} are both leaders of term ${state.term}`)
     this.#leaders.set(state.term, node.id)
-    // A leader that was paused does not know of later leaders and of the entries that they committed.
+    // Check only the latest leader. A paused leader does not know about entries that its successors committed.
     const isLatest = state.term === Math.max(...this.#leaders.keys())
     if (isLatest && node.index < this.#lastIndex)
       throw new Error(`node ${node.id} is the leader at index ${node.index}, but entry ${this.#lastIndex} is committed`)

@@ -12,7 +12,7 @@ const decoder = new TextDecoder()
 export const PORT = 9093
 const DIRECTORY = '/quorum'
 
-/** What the simulation checks. */
+/** The callbacks through which the simulation checks its invariants. */
 export interface SimHooks {
   committed(node: SimNode, index: number, term: number, text: string): void
   restored(node: SimNode, index: number, state: SimState): void
@@ -32,12 +32,12 @@ export interface SimDeps {
   readonly hooks: SimHooks
   readonly log: MemoryLogger
   readonly random: Random
-  /** The nodes that controller.quorum.voters lists, or how many. */
+  /** The nodes in `controller.quorum.voters`, given as a list or a count. */
   readonly configured: number | QuorumConfig['voters']
   readonly snapshotMaxBytes: number
   /** The name of the node's machine in the network; `node-ID` by default. */
   readonly host?: string
-  /** The controllers that its log directories name. */
+  /** The controller list saved in the node's log directories. */
   readonly known?: QuorumConfig['known']
 }
 
@@ -95,7 +95,7 @@ export class SimNode {
     this.machine.call(() => this.quorum.stop(done))
   }
 
-  /** The process ends. After a power cut only a part of what was not synced is left. */
+  /** Kills the process. With `power`, simulates a power failure, which loses part of the unsynced data. */
   kill(power: boolean): void {
     this.machine.kill(power)
   }
