@@ -26,13 +26,16 @@ import {
 } from './meta-properties.ts'
 import { fromCallback } from './from-callback.ts'
 
-/** The directory of the metadata log in its log directory. */
+/** The name of the subdirectory that holds the metadata log. */
 export const METADATA_LOG = '__cluster_metadata'
 
 /** A directory of `log.dirs` with the ids in its `meta.properties`. */
 export interface FormattedDirectory {
   readonly path: string
-  /** A new id is created whenever a directory is formatted, so a wiped directory never keeps its id. Sixteen zero bytes if the id cannot be read. */
+  /**
+   * The directory's ID, or all zeros if it is unreadable. Formatting creates a new ID, so a wiped directory never keeps
+   * its old one.
+   */
   readonly directoryId: Uuid
   /** Null until the node has joined or formed its cluster. */
   readonly clusterId: Uuid | null
@@ -46,18 +49,24 @@ export type LockDirectory = (path: string) => Promise<unknown>
 /** Rejects with an `IoError` if work on a directory takes too long. */
 export type WithTimeout = <T>(path: string, work: Promise<T>) => Promise<T>
 
-/** Files that a directory may have before it is formatted. `nodes` has the directories of further nodes of `millrace server --nodes`. */
+/**
+ * Entries that an unformatted directory may contain. `nodes` holds the directories of the extra nodes of
+ * `millrace server --nodes`.
+ */
 const IGNORED_FILES: readonly string[] = ['nodes', `${META}.tmp`, DIRECTORY_LOCK, REMOTE_CACHE, ...SYSTEM_FILES]
-/** With these errors the sync of a directory shows that this process cannot have created anything in it. */
+/**
+ * Directory sync errors that are safe to ignore, because they imply that this process cannot have created anything
+ * there.
+ */
 const NOT_WRITABLE: ReadonlySet<IoErrorCode> = new Set<IoErrorCode>(['EACCES', 'EROFS', 'ENOENT'])
-/** Errors that concern the process, which has too many open files or too little memory, and not a directory. */
+/** Errors caused by the process (too many open files, out of memory) rather than by a directory. */
 const PROCESS_ERRORS: ReadonlySet<IoErrorCode> = new Set<IoErrorCode>(['EMFILE', 'ENOMEM'])
 
 const WITH_SLASHES = String.raw`It begins an escape there. Write C:/data/millrace or C:\\data\\millrace.`
 
 /** Patterns that indicate a mistake in a directory name, each with a description. */
 const MISTAKEN: readonly (readonly [name: RegExp, what: string, fix?: string])[] = [
-  // What is left of `C:\data` and of `data\n1`.
+  // Matches `C:\data` and `data\n1` after their backslash was parsed as an escape.
   [/^[a-z]:(?![\\/]|$)|[\t\n\r\f]/i, 'a single backslash', WITH_SLASHES],
   [/^["'“”‘’]|["'“”‘’]$/, 'a quotation mark'],
   [/^~(\/|$)/, '~'],
@@ -65,7 +74,10 @@ const MISTAKEN: readonly (readonly [name: RegExp, what: string, fix?: string])[]
   [/\s#/, 'a comment after a value'],
 ]
 
-/** Why a node refuses to create this directory: its name has syntax that shells interpret, but properties files do not. Null for a plain name. */
+/**
+ * Returns an error if a directory name uses shell syntax, which properties files do not interpret. Returns null for a
+ * plain name.
+ */
 export function directoryNameError(path: string): MillraceError | null {
   const [, what, fix] = MISTAKEN.find(([name]) => name.test(path)) ?? []
   if (what === undefined) return null
@@ -75,7 +87,7 @@ export function directoryNameError(path: string): MillraceError | null {
   )
 }
 
-/** What is known of a directory of `log.dirs` during the start. */
+/** The state of one `log.dirs` directory during startup. */
 interface DirectoryState {
   readonly path: string
   readonly meta: MetaProperties | null
@@ -107,10 +119,13 @@ class DirectoryStart {
   private readonly nodeId: number
   private readonly lock: LockDirectory
   private readonly limit: WithTimeout
-  /** The directories of the last start, from the meta.properties of the readable ones. */
+  /** The directories in use at the previous startup, according to the readable meta.properties files. */
   private known: readonly KnownDirectory[] = []
   private clusterId: Uuid | null = null
-  /** Another directory identifies this node. Then the metadata log may have been moved into a new one. */
+  /**
+   * Whether any directory is already formatted for this node. If so, an unformatted directory may hold a metadata log
+   * that was moved there.
+   */
   private isFormatted = false
 
   constructor(world: World, nodeId: number, { lock, limit }: { lock: LockDirectory; limit: WithTimeout }) {
@@ -146,7 +161,10 @@ class DirectoryStart {
     }))
   }
 
-  /** Runs a step for all directories that have not failed. A disk that fails or hangs concerns only its directory; any other error aborts startup. */
+  /**
+   * Runs a step for each directory that has not failed. A disk error or hang fails only that directory. Any other error
+   * aborts startup.
+   */
   private async each(dirs: readonly DirectoryState[], step: Step): Promise<readonly DirectoryState[]> {
     const next: DirectoryState[] = []
     for (const dir of dirs)
@@ -164,7 +182,7 @@ class DirectoryStart {
     return meta === null ? dir : { ...dir, failure: null, meta, unwritten: 'restored' }
   }
 
-  /** The ids of a directory according to the other directories; null if they do not know it. */
+  /** Returns the IDs that the other directories have recorded for this path, or null if they have none. */
   private knownMeta(path: string): MetaProperties | null {
     const before = this.knownAt(path)
     return before === undefined ? null : { directoryId: before.directoryId, clusterId: this.clusterId, known: [] }
@@ -174,15 +192,17 @@ class DirectoryStart {
     if (meta !== null) await new Promise<void>((ready) => freeSpaceForStartup(this.disk, path, ready))
     await this.lock(path)
     const mountPoint = await this.findMountPoint(path)
-    // The process that held the lock before may have formatted the directory.
+    // Read the file again, because the previous holder of the lock may have formatted the directory.
     const formatted = meta ?? (await readMeta(this.disk, path, this.nodeId))
     if (formatted === null) {
-      // Before meta.properties is written, so that a power failure cannot remove a formatted directory.
+      // Sync the parent directories before writing meta.properties, so that a power failure cannot remove a formatted
+      // directory.
       await syncNames(this.disk, path)
       const fresh = { directoryId: randomUuid(this.world.random), clusterId: null, known: [] }
       return { meta: fresh, unwritten: 'new', mountPoint }
     }
-    // The process that wrote meta.properties may have been killed before the sync. Without it a power failure could still remove the file.
+    // The process that wrote meta.properties may have died before syncing the directory. Sync it now, or a power
+    // failure could remove the file.
     await fromCallback<void>((done) => this.disk.syncDir(path, done))
     return { meta: formatted, mountPoint }
   }
@@ -213,8 +233,8 @@ class DirectoryStart {
   }
 
   /**
-   * Fails if the directory's disk is not mounted. The directory is empty then, and must not be
-   * formatted and filled with copies of the replicas on the disk.
+   * Fails if the directory's disk is not mounted. Such a directory looks empty, but must not be formatted and filled
+   * with second copies of the disk's replicas.
    */
   private async checkMounted({ path, mountPoint }: KnownDirectory): Promise<void> {
     if (mountPoint === null) return
@@ -232,7 +252,10 @@ class DirectoryStart {
     return disk.mountPoint === undefined ? null : fromCallback<string>((done) => disk.mountPoint?.(path, done))
   }
 
-  /** The list of all directories, which each of them stores so that one can be recognised when it is missing. Empty if there is only one. */
+  /**
+   * Returns the list of all directories, or an empty list if there is only one. Every directory stores this list, so
+   * that a missing one can be identified.
+   */
   private knownDirectories(dirs: readonly DirectoryState[]): readonly KnownDirectory[] {
     if (dirs.length === 1) return []
     return dirs.flatMap(({ path, meta, mountPoint, failure }) => {
@@ -312,8 +335,9 @@ function checkConsistency(dirs: readonly DirectoryState[]): void {
 }
 
 /**
- * Writes the cluster id into a directory's meta.properties, synced. While the disk is full it retries, as long as `shouldRetry` returns true.
- * Rejects if the directory belongs to another cluster, whose data would be lost with its id.
+ * Durably writes the cluster ID to a directory's meta.properties. On a full disk, it retries while `shouldRetry`
+ * returns true. Rejects if the directory belongs to another cluster, because overwriting that ID would lose that
+ * cluster's data.
  */
 export async function writeClusterId(
   { disk, timers }: World,

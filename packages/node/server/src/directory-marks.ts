@@ -13,7 +13,7 @@ export interface DirectoryMarksDeps {
 export class DirectoryMarks {
   private readonly deps: DirectoryMarksDeps
   private directories: readonly FormattedDirectory[]
-  /** The latest write in the directory of the metadata log. It never rejects. */
+  /** The latest meta.properties write in the metadata log's directory. This promise never rejects. */
   private metadataDirWrite: Promise<void> = Promise.resolve()
 
   constructor(deps: DirectoryMarksDeps, directories: readonly FormattedDirectory[]) {
@@ -25,7 +25,7 @@ export class DirectoryMarks {
     return this.directories
   }
 
-  /** The cluster ID in any directory, because that of the metadata log may be new. */
+  /** The cluster ID from whichever directory has one. The metadata log's directory may be new and lack it. */
   get clusterId(): Uuid | null {
     return this.directories.find(({ clusterId }) => clusterId !== null)?.clusterId ?? null
   }
@@ -42,7 +42,8 @@ export class DirectoryMarks {
     for (const { path } of unmarked) {
       const write = writeClusterId(world, { path, nodeId: config.nodeId, clusterId: id }, isRunning).catch(
         (error: unknown) => {
-          // In a later event, because a fatal error may throw, and nothing handles a rejection of this promise.
+          // Report the failure from a timer, because a fatal error may throw and nothing would handle this promise's
+          // rejection.
           if (isRunning()) world.timers.after(0, () => this.clusterIdNotWritten(path, error))
         },
       )
@@ -51,8 +52,8 @@ export class DirectoryMarks {
   }
 
   /**
-   * Makes Millrace 0.1 refuse the directory of the metadata log with a clear message. Safety does not depend on this:
-   * without the mark, that version stops at the first record that it does not know.
+   * Marks the metadata log's directory as finalized, so that Millrace 0.1 refuses it with a clear message. This is not
+   * needed for safety: without the mark, 0.1 stops at the first unknown record.
    */
   learnFinalization(): void {
     const { world, config, isRunning } = this.deps
@@ -64,7 +65,10 @@ export class DirectoryMarks {
       })
   }
 
-  /** A broker can continue without one of several log directories, but not without that of the metadata log. */
+  /**
+   * Handles a failure to write the cluster ID. A broker can lose one of several log directories, but not the one with
+   * the metadata log.
+   */
   private clusterIdNotWritten(path: string, error: unknown): void {
     const { world, config } = this.deps
     const isForeign = error instanceof MillraceError && error.code === 'DIRECTORY_FOREIGN'

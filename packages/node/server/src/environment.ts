@@ -3,12 +3,15 @@ import { BROKER_KEYS, isMeantForSecurity, nearestBrokerKey, withoutListener } fr
 import { isKnownKey } from './node-config.ts'
 import type { Property } from './properties.ts'
 
-/** Variables of Millrace's and Kafka's programs, and those that Kubernetes sets for a service named `millrace` or `kafka`. */
+/**
+ * Variables that are not settings. They belong to Millrace's or Kafka's tools, or Kubernetes sets them for a service
+ * named `millrace` or `kafka`.
+ */
 const NO_SETTING = [
   /^MILLRACE_(BOOTSTRAP|COMMAND_CONFIG|CONNECT_URL|DEV_HOST|REGISTRY|CLIENT_.+|QUIET|STACK)$/,
-  // Compose files have these names for the image. With env_file the container gets them, too.
+  // Compose files use these variables to select the image, and `env_file` also passes them to the container.
   /^MILLRACE_(HOME|VERSION|TAG|IMAGE(_.+)?)$/,
-  // Those of our own compose files, and of the tests of this repository.
+  // Variables used by this repository's Compose files and tests.
   /^MILLRACE_((PORT|HTTP)_\d|SECURE|DEPTH|SEED|KEEP|REWRITE|PLANTED_BUG|TEST_.+)$/,
   /^KAFKA_(HOME|LIBS|VERSION|BOOTSTRAP_SERVERS?|JMX_.*|(TOOLS_)?LOG4J_.*|(.*_)?OPTS)$/,
   /_SERVICE_(HOST|PORT(_.*)?)$/,
@@ -59,7 +62,7 @@ function precedence(variable: string): number {
   return variable.startsWith('KAFKA_') ? 1 : 2
 }
 
-/** What to do about a variable of Kafka that stands for no setting. */
+/** Returns advice for a `KAFKA_` variable that matches no setting. */
 function adviceFor(key: string): string {
   if (/^client\.(?:users|passwords)$/.test(key))
     return 'define users with millrace user, or in listener.name.NAME.plain.sasl.jaas.config'
@@ -67,10 +70,13 @@ function adviceFor(key: string): string {
   return nearest === null ? 'no setting' : `did you mean ${settingToVariable(nearest, 'KAFKA')}?`
 }
 
-/** Applications in the container may set KAFKA_SSL_PASSWORD or KAFKA_SASL_MECHANISMS, so only near misses of effective settings match. */
+/**
+ * Whether a variable looks like a misspelled security setting. Only near misses of supported settings count, because
+ * applications in the container may set variables such as KAFKA_SSL_PASSWORD or KAFKA_SASL_MECHANISMS.
+ */
 function isMisspelledSecurity(variable: string, key: string): boolean {
   const protects = (name: string): boolean => isMeantForSecurity(name) || ACCESS_CONTROL.test(name)
-  // No application uses Bitnami's prefix.
+  // Applications do not use Bitnami's prefix, so such a variable must be meant for the broker.
   if (variable.startsWith(BITNAMI) && protects(key)) return true
   const nearest = nearestBrokerKey(key, [], 2) ?? ''
   return protects(nearest) && BROKER_KEYS.get(withoutListener(nearest))?.effect === 'yes'

@@ -1,8 +1,8 @@
 import type { ByteHandler, ByteStream, ByteStreams, Timer, World } from '@millrace/base'
 
 /**
- * How long a connection waits for a broker that is starting. It is shorter than the timeouts of clients: some never recover from a broker that accepts a
- * connection and does not respond.
+ * How long a connection waits for a starting broker. This is shorter than client timeouts, because some clients never
+ * recover if a broker accepts a connection and does not respond.
  */
 const MAX_WAIT_US = 1_000_000
 
@@ -11,14 +11,14 @@ type Acceptor = Pick<ByteStreams, 'listen'>
 /** Streams that accept client connections at once, so that a port in use is detected early, but read from them only after `open`. */
 export interface GatedStreams {
   readonly streams: ByteStreams
-  /** Does the same for other streams. */
+  /** Wraps another acceptor, so that its connections also wait for `open`. */
   gated(streams: Acceptor): Acceptor
   open(): void
 }
 
 /**
- * Lets the first requests of clients wait until the broker has joined its cluster, because before that it cannot handle them correctly. When that takes long,
- * for example because logs are recovered, connections are closed, and clients go to another broker.
+ * Holds back client requests until the broker has joined its cluster and can handle them correctly. If that takes long,
+ * for example during log recovery, connections are closed so that clients try another broker.
  */
 export function gateStreams({ streams: inner, timers }: Pick<World, 'streams' | 'timers'>): GatedStreams {
   let waiting: Map<ByteStream, Timer> | null = new Map()

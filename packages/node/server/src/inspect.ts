@@ -3,7 +3,7 @@ import type { ClusterImage } from '@millrace/metadata'
 import type { RaftView } from '@millrace/raft'
 import type { Node } from './node.ts'
 
-/** The present state of a running node, for tests that check it after every event. It must not be changed. */
+/** A read-only view of a running node's current state, for tests that check it after every event. */
 export interface NodeView {
   readonly nodeId: number
   /** Null on a node without the controller role, and before its identity is known. */

@@ -1,4 +1,4 @@
-/** A module that most nodes do not need. */
+/** Loads a module on first use, for modules that most nodes do not need. */
 class LazyModule<T> {
   private readonly load: () => Promise<T>
   private module: T | null = null
@@ -12,7 +12,7 @@ class LazyModule<T> {
   }
 }
 
-/** For what runs inside of a node and uses the cluster. */
+/** Cluster access for a node's embedded services. */
 export const clusterModule = new LazyModule(() => import('./cluster/node-cluster.ts'))
 export const httpServicesModule = new LazyModule(() => import('./services/http-services.ts'))
 export const mirrorModule = new LazyModule(() => import('@millrace/migration'))
@@ -20,7 +20,7 @@ export const schedulerModule = new LazyModule(() => import('@millrace/scheduler'
 /** Cluster snapshots and restores. */
 export const tieringModule = new LazyModule(() => import('./tiering/node-tiering.ts'))
 
-/** Loads these modules before a node needs them. Simulated nodes cannot wait for real files. */
+/** Loads the lazy modules up front, because simulated nodes cannot wait for real file I/O. */
 export async function preloadModules(): Promise<void> {
   await Promise.all([clusterModule.get(), mirrorModule.get(), schedulerModule.get(), tieringModule.get()])
 }

@@ -6,7 +6,7 @@ import type { Property } from './properties.ts'
 import type { Report } from './security/listener-settings.ts'
 import { type NodeSecurity, readSecurity, usesTls } from './security/node-security.ts'
 
-/** The address at which a listener is bound, and the one to which others connect. */
+/** A listener's bind address and advertised address. */
 export interface BoundAddress {
   readonly bind: Address
   readonly advertised: Address
@@ -14,9 +14,9 @@ export interface BoundAddress {
 
 /** The listeners of a node. */
 export interface ListenerConfig {
-  /** Those for clients. */
+  /** The client listeners. */
   readonly own: readonly BrokerListenerConfig[]
-  /** The one for other nodes; null if it is missing. */
+  /** The inter-node listener, or null if there is none. */
   readonly peer: BoundAddress | null
   readonly security: NodeSecurity
   /** TLS and SASL settings that no listener uses. */
@@ -25,7 +25,7 @@ export interface ListenerConfig {
 }
 
 export interface ListenerInput {
-  /** The settings of the node, and those of single listeners with the name in lower case. */
+  /** All settings of the node. In per-listener keys, the listener name is in lower case. */
   readonly settings: ReadonlyMap<string, Property>
   readonly hostname: string
   readonly report: Report
@@ -65,7 +65,8 @@ class ListenerReader {
     const advertised = this.settings.has('advertised.listeners') ? this.parse('advertised.listeners') : []
     const controllerNames = parseList(this.text('controller.listener.names')).map((name) => name.toUpperCase())
     const peerName = this.settings.get('peer.listener.name')?.value.toUpperCase()
-    // Those of controllers also on a node without a controller listener, because it connects to the controllers.
+    // Include the controller listener names even if this node has no such listener, because it still connects to the
+    // controllers.
     const names = [...new Set([...all.map(({ name }) => name), ...controllerNames])]
     const protocols = this.resolveProtocols(names, controllerNames)
     const clients = all.filter(({ name }) => !controllerNames.includes(name) && name !== peerName)
@@ -169,7 +170,7 @@ class ListenerReader {
     const interBroker = this.interBroker(clients, protocols)
     const input = { settings: this.settings, clients, peer, protocols, used, interBroker }
     const security = readSecurity(input, this.report)
-    // A port for nodes always asks for certificates.
+    // The inter-node listener always requires certificates, so this setting counts as used.
     if (usesTls(peer.protocol) && /^required$/i.test(this.text('ssl.client.auth').trim())) used.add('ssl.client.auth')
     const names = clients.map((one) => one.name.toLowerCase())
     const unused: string[] = []
@@ -184,7 +185,10 @@ class ListenerReader {
     return { security, unused, warnings: keys.flatMap(([key, { value }]) => plainUrlWarning(key, value) ?? []) }
   }
 
-  /** What Kafka would use between brokers: the protocol of the listener with that name, else the one that is set, else that of the first listener. */
+  /**
+   * Returns the inter-broker protocol that Kafka would use. It comes from `inter.broker.listener.name`,
+   * `security.inter.broker.protocol` or the first listener, in that order.
+   */
   private interBroker(
     [first]: readonly { readonly name: string; readonly protocol: SecurityProtocol }[],
     protocols: Protocols,
@@ -199,7 +203,7 @@ class ListenerReader {
   }
 }
 
-/** As in Kafka, the keys that check tokens can come over plain HTTP. */
+/** Returns a warning if token verification keys are fetched over plain HTTP. As in Kafka, this is allowed. */
 function plainUrlWarning(key: string, value: string): string | null {
   const url = URL.parse(value.trim())
   if (url?.protocol !== 'http:' || isLoopback(url.hostname)) return null
@@ -214,8 +218,8 @@ interface FoundListeners {
 }
 
 /**
- * Kafka's files have no controller listener for a node that is only a broker. Its port for
- * other nodes is 10,000 above the port of its first listener.
+ * Returns the default inter-node listener, at the first listener's port plus 10,000. Broker-only nodes need it, because
+ * their Kafka configuration has no controller listener.
  */
 function defaultPeerListener(first: BrokerListenerConfig | undefined): BoundAddress | null {
   if (first === undefined) return null

@@ -77,7 +77,7 @@ function isReachable({ host, port }: Address): boolean {
   return host !== '' && port !== 0
 }
 
-/** Whether the host means all interfaces, also if it is empty. Clients cannot connect to it. */
+/** Whether the host is empty or a wildcard address, to which clients cannot connect. */
 export function isAllInterfaces(host: string): boolean {
   return ['', '0.0.0.0', '::'].includes(canonicalAddress(host))
 }

@@ -6,7 +6,10 @@ import { parseProperties } from './properties.ts'
 /** The file that marks a directory as a log directory and has its ids. */
 export const META = 'meta.properties'
 const FORMAT = 'millrace-1'
-/** Millrace 0.1 refuses a directory with another format before it opens anything in it, and prints this text. */
+/**
+ * The format name of a finalized directory. Millrace 0.1 does not know it, so it refuses the directory before opening
+ * anything, and prints this text.
+ */
 const FINALIZED_FORMAT = 'millrace-2 (finalized by Millrace 0.2)'
 
 /** A log directory of this node at its last start. */

@@ -7,9 +7,11 @@ import { foreignDirectoryError, readMeta } from './meta-properties.ts'
 import type { NodeConfig } from './node-config.ts'
 
 /**
- * Returns the log directory that has the metadata log of a controller. Usually that is `config.metadataDir`. If the settings were changed
- * since the last start, the log is still in another directory, and is used there: with an empty log the node would forget its cluster.
- * Rejects if it is in a directory that the settings do not name any more. Changes nothing.
+ * Finds the log directory that holds a controller's metadata log, without modifying anything. This is usually
+ * `config.metadataDir`.
+ *
+ * If the settings have changed, the log is used where it is, because starting with an empty log would lose the cluster.
+ * Rejects if the log's directory is no longer configured.
  */
 export async function findMetadataLog({ disk, log }: World, config: NodeConfig): Promise<string> {
   const { metadataDir, logDirs, nodeId } = config
@@ -47,7 +49,10 @@ export async function findClusterEvidence(
   return { known, bootstrapBlocker: await bootstrapBlocker(disk, directories) }
 }
 
-/** Why a node that knows no cluster must not create one: a directory has data, or may have some. Null if all are empty. */
+/**
+ * Returns an error if the node must not bootstrap a new cluster, because a directory has or may have data. Returns null
+ * if all are empty.
+ */
 async function bootstrapBlocker(disk: Disk, directories: readonly FormattedDirectory[]): Promise<MillraceError | null> {
   if (directories.some(({ clusterId }) => clusterId !== null)) return null
   for (const { path, failure } of directories) {
@@ -67,7 +72,7 @@ async function bootstrapBlocker(disk: Disk, directories: readonly FormattedDirec
   return null
 }
 
-/** Null if the disk cannot be read. */
+/** Whether the directory holds a metadata log, or null if the disk cannot be read. */
 async function hasMetadataLog(disk: Disk, path: string): Promise<boolean | null> {
   const directory = `${path}/${METADATA_LOG}`
   const identity = await fromCallback<{ kind: string }>((done) => readIdentity(disk, directory, done)).catch(() => null)
@@ -80,11 +85,11 @@ async function withMetadataLog(disk: Disk, paths: readonly string[]): Promise<re
   return found
 }
 
-/** The log directories of the last start that are not among these. */
+/** Returns the log directories that were in use at the previous startup but are missing from `paths`. */
 async function formerDirectories(disk: Disk, paths: readonly string[], nodeId: number): Promise<readonly string[]> {
   const former = new Set<string>()
   for (const path of paths) {
-    // `openDirectories` reports what is wrong with a directory.
+    // Ignore errors here, since `openDirectories` reports them.
     const meta = await readMeta(disk, path, nodeId).catch(() => null)
     for (const known of meta?.known ?? []) if (!paths.includes(known.path)) former.add(known.path)
   }

@@ -26,9 +26,12 @@ export interface NodeConfig {
   readonly nodeId: number
   readonly broker: boolean
   readonly controller: boolean
-  /** From `controller.quorum.voters`. A controller that is not among them joins an existing cluster. */
+  /** The voters in `controller.quorum.voters`. A controller that is not listed joins an existing cluster. */
   readonly voters: readonly { readonly id: number; readonly address: Address }[]
-  /** From `controller.quorum.bootstrap.servers`, if the voters are not configured: where this node asks for the controllers. */
+  /**
+   * The addresses in `controller.quorum.bootstrap.servers`, used to discover the controllers if no voters are
+   * configured.
+   */
   readonly bootstrapControllers: readonly Address[]
   /** The listener for other nodes: the address to bind, and the one that other nodes connect to. */
   readonly peer: { readonly bind: Address; readonly advertised: Address }
@@ -60,7 +63,7 @@ export interface ReadConfig {
   readonly problems: readonly ConfigProblem[]
   /** Kafka's keys that were set and have no effect in Millrace. */
   readonly withoutEffect: readonly string[]
-  /** Settings that are valid, but weaken the protection of the node, each with what to write. */
+  /** Warnings about valid settings that weaken the node's security, each with a suggested fix. */
   readonly warnings: readonly string[]
   /** The known settings that were set, each with its effective value. */
   readonly settings: ReadonlyMap<string, Property>
@@ -70,14 +73,16 @@ export interface ReadConfig {
 const KEY_PREFIXES_WITHOUT_EFFECT = ['config.providers.', 'metric.reporters.', 'confluent.', 'zookeeper.']
 
 /**
- * Reads a server.properties. `hostname` is advertised for listeners without a host. Returns all problems at once, each
- * with its line. Keys of Kafka that have no effect in Millrace are listed, but are no problem.
+ * Parses and validates a server.properties, returning all problems with their line numbers. Kafka settings that have no
+ * effect in Millrace are listed separately. `hostname` is advertised for listeners without a host.
  */
 export function readNodeConfig(text: string, hostname: string): ReadConfig {
   return readSettings(parseProperties(text), hostname)
 }
 
-/** Does the same for settings from several sources. If a key is set more than once, the last one applies. */
+/**
+ * Like {@link readNodeConfig}, for settings from several sources. If a key is set more than once, the last value wins.
+ */
 export function readSettings(settings: readonly Property[], hostname: string): ReadConfig {
   return new Reader(settings, hostname).read()
 }
@@ -86,10 +91,10 @@ class Reader {
   private readonly problems: ConfigProblem[] = []
   private readonly withoutEffect: string[] = []
   private readonly warnings: string[] = []
-  /** `log.dirs` itself is set, so `log.dir` does not apply. */
+  /** Whether `log.dirs` is set, in which case `log.dir` is ignored. */
   private hasLogDirs = false
   private readonly set = new Map<string, Property>()
-  /** `listener.name.NAME.KEY`, with the name in lower case. */
+  /** The per-listener settings, keyed by `listener.name.NAME.KEY` with NAME in lower case. */
   private readonly ofListeners = new Map<string, Property>()
   /** The node id can be set as node.id and, for older files, as broker.id. */
   private ownNodeId: Property | null = null
@@ -117,7 +122,7 @@ class Reader {
   }
 
   private take(entry: Property): void {
-    // Kafka's default, which means that no id is set.
+    // `broker.id=-1` is Kafka's default, and means that no ID is set.
     if (entry.key === 'broker.id' && entry.value === '-1') return
     const key =
       entry.key === 'broker.id' ? 'node.id' : entry.key === 'log.dir' && !this.hasLogDirs ? 'log.dirs' : entry.key
@@ -134,7 +139,7 @@ class Reader {
     this.set.set(key, { ...entry, key })
   }
 
-  /** Whether this is a setting of one listener that has an effect. */
+  /** Stores the entry if it is a supported per-listener setting, and returns whether it was. */
   private takeForListener(entry: Property): boolean {
     const parts = listenerKey(entry.key)
     if (parts === null) return false
@@ -148,7 +153,10 @@ class Reader {
     return true
   }
 
-  /** The names of the listeners may stand further down in the file. */
+  /**
+   * Returns the message for an unknown key. Listener names are collected from all entries, because they may come later
+   * in the file.
+   */
   private unknownKey(key: string): string {
     const named = this.entries.filter((one) => one.key === 'listeners' || one.key === 'controller.listener.names')
     return unknownBrokerKey(
@@ -157,7 +165,7 @@ class Reader {
     )
   }
 
-  /** In page-cache mode the default flush interval of topics has an effect. */
+  /** Whether the key is a default flush interval that takes effect, which requires `flush.mode=pagecache`. */
   private limitsPageCache(key: string): boolean {
     return /^log\.flush\.(scheduler\.)?interval\.ms$/.test(key) && this.text('flush.mode') === 'pagecache'
   }
@@ -180,7 +188,7 @@ class Reader {
 
   private number = (key: string): number => Number(this.text(key))
 
-  /** Of the settings of listeners only the limits for connections: the others are not for the broker. */
+  /** Returns the settings for the broker. The only per-listener settings that it needs are the connection limits. */
   private properties(): Map<string, string> {
     const limits = [...this.ofListeners].filter(([key]) => isConnectionLimit(withoutListener(key)))
     return new Map([...this.set, ...limits].map(([key, entry]) => [key, entry.value]))
@@ -279,8 +287,9 @@ class Reader {
   }
 
   /**
-   * These addresses have no node ids. If the only one is this node's own, as in the file that comes with Apache Kafka 4, this node is the only voter of a
-   * new cluster. Otherwise the node joins the existing cluster that it finds there.
+   * Reads `controller.quorum.bootstrap.servers`, which has no node IDs. If it lists only this node, as Apache Kafka 4's
+   * default file does, this node is the sole voter of a new cluster. Otherwise the node joins the cluster at those
+   * addresses.
    */
   private bootstrap(
     entry: Property,
@@ -307,7 +316,10 @@ class Reader {
     return { bind, advertised: { host, port: bind.port } }
   }
 
-  /** It uses the cluster as a client, which only a broker can do over the connections between nodes. */
+  /**
+   * Returns the address of the registry or console. They run only on brokers, because only a broker can act as a client
+   * over inter-node connections.
+   */
   private service(
     key: 'schema.registry.listener' | 'console.listener',
     { broker }: Pick<NodeConfig, 'broker'>,
@@ -318,7 +330,7 @@ class Reader {
     return null
   }
 
-  /** Null if the setting is empty, or wrong. */
+  /** Parses an address setting. Returns null if it is empty or invalid. */
   private address(key: 'http.listener' | 'schema.registry.listener' | 'console.listener'): Address | null {
     const entry = this.set.get(key)
     if (entry === undefined || entry.value === '') return null

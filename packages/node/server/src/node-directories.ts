@@ -3,7 +3,7 @@ import { type FormattedDirectory, type WithTimeout, type LockDirectory, openDire
 import { findMetadataLog } from './metadata-log.ts'
 import type { NodeConfig } from './node-config.ts'
 
-/** How long a start waits for a step that needs a few calls to a disk. */
+/** The timeout for each startup step that makes a few disk calls. */
 const SECONDS = 20
 
 /** Opens the directories of a node, and finds the one with its metadata log. A directory whose disk hangs is offline. */
@@ -22,7 +22,10 @@ export async function openNodeDirectories(
   return { directories, metadataDir }
 }
 
-/** A controller needs the directory of the metadata log: without its votes and entries it could help to undo committed changes. */
+/**
+ * Throws if the metadata log's directory has failed. A controller that ran without its votes and entries could help
+ * undo committed changes.
+ */
 function checkMetadataDirectory(directories: readonly FormattedDirectory[], metadataDir: string): void {
   const failure = directories.find(({ path }) => path === metadataDir)?.failure ?? null
   if (failure === null) return
@@ -34,8 +37,8 @@ function checkMetadataDirectory(directories: readonly FormattedDirectory[], meta
 }
 
 /**
- * Rejects with an `IoError` if work on the directory `path` does not complete, because its disk hangs. Time is counted in ticks, so a pause of the process
- * counts once.
+ * Rejects with an `IoError` if work on the directory `path` times out because its disk hangs. A process pause counts as
+ * only one tick of the timeout.
  */
 export function withDiskTimeout<T>(timers: Timers, path: string, work: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {

@@ -46,14 +46,17 @@ export interface Node {
   readonly config: NodeConfig
   readonly broker: Broker | null
   readonly controller: Controller | null
-  /** Null if the settings have none. */
+  /** The HTTP endpoint, or null if none is configured. */
   readonly http: Pick<HttpEndpoint, 'read'> | null
   readonly services: Pick<ServiceHost, 'scheduler' | 'hasRegistry'>
-  /** The cluster for what runs inside of this node. Rejects on a node that is only a controller. */
+  /** Opens cluster access for this node's embedded services. Rejects on a controller-only node. */
   openCluster(): Promise<NodeCluster>
   /** Resolves when the node serves clients; rejects if it cannot start. */
   readonly ready: Promise<void>
-  /** Transfers its leaderships, syncs all logs and marks them as closed cleanly. Can be called several times. */
+  /**
+   * Stops the node: transfers its leaderships, syncs all logs and marks them as cleanly closed. Safe to call more than
+   * once.
+   */
   stop(): Promise<void>
 }
 
@@ -61,7 +64,10 @@ export interface Node {
 export interface StartOptions {
   /** Locks a directory. Called for every directory before anything in it is changed; not needed for directories in memory. */
   readonly lock?: LockDirectory
-  /** No other node can know this one yet. So it can create a cluster at once, and does not wait until others had time to call it. */
+  /**
+   * Set this if no other node can know this one yet. It can then create a cluster immediately, without waiting to be
+   * contacted.
+   */
   readonly isNew?: boolean
   /** Opens a client of the cluster from which topics are copied. By default `migration.source.config` says how to reach it. */
   readonly openSource?: () => Promise<Client>
@@ -160,7 +166,7 @@ class RunningNode implements Node {
     }
     this.controller?.start()
     const broker = this.broker
-    // The start also ends when the node is stopped, possibly before it has caught up.
+    // `started` also resolves if the node is stopped early, so check that it has caught up.
     if (broker !== null) this.ready = started(broker).then(() => (this.hasCaughtUp ? gate.open() : undefined))
     this.ready.then(
       () => (this.hasCaughtUp ? this.startServices(options) : undefined),
@@ -225,7 +231,10 @@ class RunningNode implements Node {
     return auditLog === null ? null : (record) => auditLog.add(record)
   }
 
-  /** For clients inside of nodes, such as the schema registry. Most clusters have none, so each listener begins with the first. */
+  /**
+   * Starts the listener for embedded clients, such as the schema registry. This happens on first use, because most
+   * clusters have none.
+   */
   private serveNodes(purpose: 'kafka' | 'kafkaUser'): void {
     const { broker, kafkaServer, servedNodes } = this
     if (servedNodes.has(purpose) || broker === null || kafkaServer === null || this.closedToClients !== null) return
@@ -239,7 +248,10 @@ class RunningNode implements Node {
     this.kafkaListeners.push(listener)
   }
 
-  /** Whether the node knows the current credentials and ACLs. Until then, no listener or endpoint that checks them serves anybody. */
+  /**
+   * Whether the node has loaded the current credentials and ACLs. Listeners and endpoints that depend on them serve no
+   * requests until then.
+   */
   private get hasCaughtUp(): boolean {
     return this.kafkaServer?.hasCaughtUp ?? this.controller?.status.hasCaughtUp ?? false
   }
@@ -261,10 +273,10 @@ class RunningNode implements Node {
     this.services.start({ world: this.worldFor('services'), openCluster, changed, broker, openSource, supervisor })
   }
 
-  /** Most nodes have nothing inside that uses the cluster, and do not need its packages. */
+  /** Opens cluster access on first use, because most nodes have no embedded service and need not load its packages. */
   openCluster(): Promise<NodeCluster> {
     this.cluster ??= this.createCluster().catch((error: unknown) => {
-      // The keystore and credential files may be fixed later.
+      // Let the next call retry, because the keystore and credential files may be fixed later.
       this.cluster = null
       throw error
     })
@@ -306,7 +318,8 @@ class RunningNode implements Node {
       await this.bind('http.listener', http.bind, (done: Done<Address>) => endpoint.start(http.bind, done))
       this.http = endpoint
     } catch (error) {
-      // The key once had no effect on a node that is only a controller, so its file may name the port of a broker on the same machine.
+      // Not fatal on a controller-only node. Older releases ignored `http.listener` there, so it may name the port of a
+      // broker on the same machine.
       if (broker !== null) throw error
       world.log.error({ error }, 'this controller runs without its HTTP endpoint')
     }

@@ -1,6 +1,6 @@
 export { parseProperties, type Property } from '@millrace/base'
 
-/** A problem in a configuration with its line; 0 if a setting is missing. */
+/** A configuration problem and its line number, which is 0 for a missing setting. */
 export interface ConfigProblem {
   readonly line: number
   readonly key: string

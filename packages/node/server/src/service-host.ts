@@ -22,7 +22,7 @@ interface StartDeps extends Omit<HttpServiceHostDeps, 'config'> {
 
 /** The embedded services of a node: HTTP servers other than the operator endpoint, topic mirroring and the scheduler. They never block startup or shutdown. */
 export class ServiceHost {
-  /** Null before the node serves. */
+  /** Null until the node serves clients. */
   scheduler: NodeScheduler | null = null
   private readonly config: HttpServiceHostDeps['config']
   private readonly sourceFile: string | undefined
@@ -38,7 +38,7 @@ export class ServiceHost {
     this.config = { registry, console }
   }
 
-  /** The topics that this node mirrors; null before it serves. */
+  /** The topics that this node mirrors, or null until it serves clients. */
   get migration(): NodeCopies | null {
     return this.mirrors?.view() ?? null
   }
@@ -48,7 +48,7 @@ export class ServiceHost {
     return this.identity?.clusterId() ?? null
   }
 
-  /** To be called before clients come, because they would have to wait meanwhile. */
+  /** Loads the services' modules. Call it before serving clients, because loading would delay their requests. */
   async load(): Promise<void> {
     if (this.hasHttpServices) await Promise.all([httpServicesModule.get(), clusterModule.get()])
   }
@@ -59,12 +59,12 @@ export class ServiceHost {
     return this.http?.hasRegistry ?? false
   }
 
-  /** For a broker with a bucket, before clients come. */
+  /** Sets up restores and snapshots on a broker with remote storage. Call it before serving clients. */
   async addTiering(node: TieringNode): Promise<NodeTiering> {
     return (this.tiering = new (await tieringModule.get()).NodeTiering(node))
   }
 
-  /** To be called when the node serves, because they use the cluster. */
+  /** Starts the services. They are clients of the cluster, so call this once the node is serving. */
   start({ world, broker, openCluster, changed, supervisor, openSource: given }: StartDeps): void {
     // A node can become ready while it stops.
     if (this.isStopped) return
@@ -118,7 +118,10 @@ export class ServiceHost {
   }
 }
 
-/** How to reach the source that this file of client settings describes. Each call reads the file, and those that it names. */
+/**
+ * Returns the functions that connect to the source cluster described by a client settings file. Each call rereads that
+ * file and the files it refers to.
+ */
 function sourceFromFile(file: string | undefined): Pick<NodeMigrationDeps, 'openSource' | 'sourceVersion'> {
   const path = file?.trim() ?? ''
   if (path === '') return { openSource: null, sourceVersion: null }
@@ -129,7 +132,8 @@ function sourceFromFile(file: string | undefined): Pick<NodeMigrationDeps, 'open
     },
     async sourceVersion() {
       const { connectionOptions } = await import('@millrace/client')
-      // The options have the certificates. Only the text has the secrets that they keep in functions.
+      // Hash both the options and the file's text. The options include the certificates, but hide some secrets inside
+      // functions.
       return hash('sha256', JSON.stringify(await connectionOptions(path)) + (await readFile(path, 'utf8')))
     },
   }

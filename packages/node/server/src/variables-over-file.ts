@@ -5,28 +5,29 @@ import type { Property } from './properties.ts'
 
 type Settings = ReadonlyMap<string, Property>
 
-/** The values with which Compose files leave a setting open. */
+/** The values that Compose files use to mean "not set". */
 const NOT_SET: Readonly<Record<string, string>> = { 'advertised.listeners': '', 'broker.id': '-1' }
 const LOCAL: readonly string[] = ['localhost', '127.0.0.1', '::1']
-/** How far the port for other nodes moves if a listener for clients has it. */
+/** How much the inter-node port is raised if a client listener uses the same port. */
 const FURTHER = 10_000
 
 /**
- * The settings of a file with those of environment variables, which win. Some settings fit only together, such as `listeners` and
- * `advertised.listeners`. If a variable replaces one of them, what the file says in the others follows it as far as they would contradict each other.
+ * Merges a file's settings with those from environment variables, which take precedence. Some settings must agree, such
+ * as `listeners` and `advertised.listeners`. If a variable overrides one of them, the file's related settings are
+ * adjusted to match.
  */
 export function withVariables(file: readonly Property[], all: readonly Property[]): readonly Property[] {
   const variables = all.filter(({ key, value }) => NOT_SET[key] !== value)
   const [own, given] = [byKey(file), byKey(variables)]
   const id = given.get('node.id') ?? given.get('broker.id')
-  // Both keys have the id of the node, and must agree.
+  // If a variable sets the node ID, drop both `node.id` and `broker.id` from the file, because they must agree.
   const rest = id === undefined ? file : file.filter(({ key }) => key !== 'node.id' && key !== 'broker.id')
   const pair = new ListenerSettings(own, given)
   const listeners = pair.listeners()
   const adapted = [listeners, pair.advertised(listeners), pair.protocols(), voter(own, given, listeners)]
   const found = adapted.filter((one) => one !== null)
   const replaced = new Set(found.map(({ key }) => key))
-  // An empty list means that the setting is left out.
+  // An adjusted setting with an empty value is removed.
   return [...rest, ...variables]
     .filter(({ key }) => !replaced.has(key))
     .concat(found.filter(({ value }) => value !== ''))
@@ -36,11 +37,14 @@ function byKey(settings: readonly Property[]): Settings {
   return new Map(settings.map((one) => [one.key, one]))
 }
 
-/** The settings of listeners. Each method returns a setting that must change so that it fits the others, or null. */
+/**
+ * Reconciles the listener settings of the file and the environment. Each method returns an adjusted setting, or null if
+ * no change is needed.
+ */
 class ListenerSettings {
   private readonly own: Settings
   private readonly given: Settings
-  /** The listeners of the file that the node needs for other nodes. */
+  /** The names of the file's listeners that are needed for inter-node connections. */
   private readonly forNodes: readonly string[]
 
   constructor(own: Settings, given: Settings) {
@@ -52,13 +56,14 @@ class ListenerSettings {
   }
 
   /**
-   * As in the images of Kafka, a node listens on the ports that a variable advertises, on all interfaces, unless the file has the same listeners. It also
-   * keeps the listener for other nodes.
+   * Adjusts `listeners`. As in Kafka's Docker images, a node listens on all interfaces at the ports that a variable
+   * advertises, unless the file already defines those listeners. The inter-node listener is kept.
    */
   listeners(): Property | null {
     const advertised = this.given.get('advertised.listeners')
     const ofFile = listSetting(this.own, 'listeners')
-    // Without a file only Kafka's variable does so. With ours the node has the listener that is the default.
+    // If the file has no listeners, only the `KAFKA_` variable always implies them. With the `MILLRACE_` variable, the
+    // default PLAINTEXT listener counts as defined.
     const known = ofFile.length > 0 || advertised?.origin?.startsWith('KAFKA_') === true ? ofFile : ['PLAINTEXT']
     const isKnown = listSetting(this.given, 'advertised.listeners').every((item) => has(known, listenerName(item)))
     const chosen = this.given.get('listeners') ?? (advertised === undefined || isKnown ? undefined : advertised)
@@ -71,7 +76,7 @@ class ListenerSettings {
     return { ...chosen, key: 'listeners', value: [...items, ...kept.map((item) => onFreePort(item, items))].join() }
   }
 
-  /** Those of the file that are still there. */
+  /** Adjusts the file's `advertised.listeners` to include only listeners that still exist. */
   advertised(changed: Property | null): Property | null {
     const ofFile = this.own.get('advertised.listeners')
     const listeners = changed ?? this.given.get('listeners')
@@ -85,14 +90,14 @@ class ListenerSettings {
     }
   }
 
-  /** The protocols of the variable, and those that the listeners of the file had. */
+  /** Adds the protocols of the file's listeners to the protocol map from the environment. */
   protocols(): Property | null {
     const key = 'listener.security.protocol.map'
     const map = this.given.get(key)
     if (map === undefined) return null
     const known = parseList(map.value).map((item) => item.split(':', 1).join().toUpperCase())
     const ofFile = listSetting(this.own, key)
-    // Without a map a controller listener is not encrypted, unless it has the name of a protocol.
+    // If the file has no protocol map, its controller listener is PLAINTEXT unless it is named after a protocol.
     const byName = ofFile.length > 0 ? [] : listSetting(this.own, 'listeners').map(listenerName)
     const plain = byName.filter((name) => this.forNodes.includes(name) && !/^(SASL_)?SSL$/.test(name))
     const missing = [...ofFile, ...plain.map((name) => `${name}:PLAINTEXT`)].filter(
@@ -103,8 +108,9 @@ class ListenerSettings {
 }
 
 /**
- * If the only voter of the file is the node itself, it is so also with another id or port: nobody else can be at its port of this machine. Otherwise the
- * node would wait for itself. For another node it does not apply if a variable has the addresses of controllers.
+ * Adjusts `controller.quorum.voters` if the file's only voter is this node. The entry follows a changed node ID or
+ * port, or the node would wait for its former self. It is dropped if the variables describe a different node and give
+ * the controllers' addresses.
  */
 function voter(own: Settings, given: Settings, listeners: Property | null): Property | null {
   const all = new Map([...own, ...given, ...(listeners === null ? [] : ([[listeners.key, listeners]] as const))])
@@ -115,13 +121,14 @@ function voter(own: Settings, given: Settings, listeners: Property | null): Prop
   const [first, ...others] = parseVoters(entry.value).voters
   if (first === undefined || others.length > 0 || !LOCAL.includes(canonicalAddress(first.address.host))) return null
   if (listSetting(given, 'controller.quorum.bootstrap.servers').length > 0) {
-    // Voters win over these addresses. Another node than the one of the file would look for its controllers on this machine.
+    // Voters take precedence over bootstrap servers. Drop the file's voter unless it is this node, or the node would
+    // look for its controllers on this machine.
     return isController(all) && id === before ? null : { ...entry, value: '' }
   }
   const port = controllerPort(all)
-  // An invalid id has an error of its own.
+  // An invalid node ID is reported elsewhere.
   if (!/^\d+$/.test(id ?? '') || !isController(all) || port === null) return null
-  // With another id and another port, it could be a further node of this machine, which joins the cluster of the first one.
+  // If both the ID and the port differ, this may be a second node on this machine that joins the first one's cluster.
   const isFurther = id !== before && port !== first.address.port && port !== first.address.port + FURTHER
   if (String(first.id) !== before || first.address.port !== controllerPort(own) || isFurther) return null
   return { ...entry, value: entry.value.trim().replace(/^\d+(@.*:)\d+$/, `${id}$1${port}`) }
@@ -158,7 +165,7 @@ function listenerPort(item: string): number {
   return Number(/\d+$/.exec(item)?.[0])
 }
 
-/** The listener, with a higher port if another one has its own. */
+/** Moves the listener to a higher port if another listener uses the same one. */
 function onFreePort(item: string, others: readonly string[]): string {
   const port = listenerPort(item)
   return others.some((other) => listenerPort(other) === port) ? item.replace(/\d+$/, String(port + FURTHER)) : item

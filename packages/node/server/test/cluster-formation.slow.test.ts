@@ -40,7 +40,7 @@ class Machine {
     return startNode({ ...world, fatal }, config as NodeConfig)
   }
 
-  /** Starts the node until it serves, and stops it. Returns the id of its cluster. */
+  /** Starts the node, waits until it serves, and stops it. Returns its cluster ID. */
   async run(...settings: readonly string[]): Promise<string> {
     const node = await this.start(...settings)
     await node.ready
@@ -62,7 +62,7 @@ describe('a node that belongs to a cluster', () => {
     expect(machine.log.lines.map(({ event }) => event)).toContainEqual(
       expect.stringContaining('the metadata log is in /old and stays there'),
     )
-    // Also once both directories have the id of the cluster.
+    // This still holds on the next start, when both directories have the cluster ID.
     expect(await machine.run(...changed)).toBe(clusterId)
   })
 
@@ -80,7 +80,7 @@ describe('a node that belongs to a cluster', () => {
 })
 
 describe('a node without a cluster', () => {
-  /** Why the node stopped itself. */
+  /** Starts the node, and resolves with the fatal error that stops it. */
   const stopOf = async (machine: Machine, ...settings: readonly string[]): Promise<unknown> => {
     const cause = new Promise((resolve) => (machine.fatal = resolve))
     const node = await machine.start(...settings)

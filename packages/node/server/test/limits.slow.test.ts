@@ -13,10 +13,10 @@ describe('the HTTP endpoint', () => {
 
   async function start(): Promise<void> {
     const real = memoryWorld({ name: 'n1' })
-    // No connection is closed because it was idle for too long.
+    // Timers never fire, so that no connection is closed for being idle.
     const timers = { after: () => ({ cancel: () => {} }), endOfTurn: (run: () => void) => real.timers.endOfTurn(run) }
     const world = { ...real, timers }
-    // More than the buffers of both sockets take.
+    // A response that is too large for the socket buffers on both ends.
     const long = Array.from({ length: 20 }, () => 'x'.repeat(1024 * 1024))
     endpoint = new HttpEndpoint(world, world.streams, async (path) => {
       return { status: 200, type: 'text/plain', body: path === '/long' ? long : ['ok'] }
@@ -28,7 +28,7 @@ describe('the HTTP endpoint', () => {
     await endpoint?.stop()
   })
 
-  /** Connects, sends a request, and reads the beginning of the answer. */
+  /** Connects, sends a request, and reads the beginning of the response. */
   async function ask(path: string): Promise<string> {
     const socket = connect(port, '127.0.0.1')
     sockets.push(socket.on('error', () => {}))

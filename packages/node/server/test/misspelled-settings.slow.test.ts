@@ -26,7 +26,10 @@ const KEYS = [...new Set([...NAMED.filter(isBrokerKey), ...[...BROKER_KEYS.keys(
 const problemsOf = (line: string): readonly string[] =>
   readNodeConfig(`${FILE}${line}\n`, 'host').problems.map(({ message }) => message)
 
-/** A letter is missing, doubled, swapped or another one, at four positions of the key. At depth 1 each of these mistakes is at one of the positions. */
+/**
+ * Returns misspellings of the key: a letter dropped, repeated, swapped or replaced, at four positions. At test depth 1,
+ * each kind of mistake is made at only one position.
+ */
 function misspelled(key: string): readonly string[] {
   const positions = [0, 0.3, 0.6, 1].map((part) => Math.round(part * (key.length - 2)))
   const ways = positions.flatMap((at, index) => {

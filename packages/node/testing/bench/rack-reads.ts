@@ -1,5 +1,7 @@
-// Counts the bytes that a group with one member in each rack receives from other racks, without and with the option `rack`. Half of the records exist
-// at the start, and half are written meanwhile. `node rack-reads.ts [HOST:PORT]`; without an address it starts a test cluster.
+// Measures the cross-rack bytes fetched by a group with one member per rack, with and without the `rack` option. Half
+// of the records exist at the start, and half are written during the run.
+//
+// Usage: `node rack-reads.ts [HOST:PORT]`. Without an address, it starts a test cluster.
 import { createClient } from '@millrace/client'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { subscribe } from 'node:diagnostics_channel'
@@ -11,7 +13,7 @@ const PARTITIONS = 9
 const ROUNDS = 50
 const ROUND_RECORDS = 900
 
-/** The rack of the consumer on whose behalf code runs. */
+/** The rack of the consumer that the current async context belongs to. */
 const consumerRack = new AsyncLocalStorage<string>()
 const sockets: { readonly socket: Socket; readonly rack: string; readonly address: string }[] = []
 subscribe('net.client.socket', (message) => {
@@ -43,7 +45,7 @@ async function write(topic: string): Promise<void> {
 
 async function measure(name: 'without' | 'with'): Promise<void> {
   const topic = `${name}-rack-${Date.now()}`
-  // With the range assignor, every member then has one leader in each rack.
+  // Rotate the replicas, so that the range assignor gives every member one leader in each rack.
   const assignments = Array.from({ length: PARTITIONS }, (_, at) =>
     brokers.map((_, turn) => brokers[(at + turn) % brokers.length]?.id as number),
   )

@@ -16,7 +16,7 @@ export const check = argument.createChecker(process)
 export const DEFAULTS = {
   /** Most test runners time out after 5 s, and the error must be reported before that. */
   timeoutMs: 4_000,
-  /** Until a node that was started is ready. No option changes it. */
+  /** How long a started node may take to become ready. No option overrides this. */
   readyMs: 20_000,
 }
 
@@ -64,7 +64,10 @@ const parts = objectOf<RecordFormats<unknown, unknown>>('the formats of key and 
   key: optional(encoder),
   value: optional(encoder),
 })
-/** A format in the place of `{ value: format }` would be ignored, and the records written as JSON. */
+/**
+ * Rejects a bare format passed instead of `{ value: format }`. It would otherwise be ignored, and the records written
+ * as JSON.
+ */
 const formats: argument.Validator = { ...parts, fits: (value) => parts.fits(value) && !encoder.fits(value) }
 const timeout = { timeoutMs: optional(numberAtLeast(0)) }
 const waiting = optional(objectOf<WaitOptions>('an object with options', timeout))
@@ -77,12 +80,12 @@ const delays = objectOf<Delays>('milliseconds, or { networkMs, diskMs }', {
   diskMs: optional(numberAtLeast(0)),
 })
 
-/** The arguments of a function, by name. */
+/** Returns a validator for a function's arguments, by name. */
 function namedArguments(fields: Readonly<Record<string, argument.Validator>>): argument.Validator {
   return objectOf<Record<string, unknown>>('arguments', fields)
 }
 
-/** The arguments of the functions of a cluster. */
+/** The argument validators for a test cluster's methods. */
 export const CLUSTER = {
   start: objectOf<{ readonly wipe?: boolean }>('an object with options', { wipe: optional(flag) }),
   send: namedArguments({ topic: text, records, formats }),

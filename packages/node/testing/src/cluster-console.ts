@@ -6,7 +6,7 @@ interface ConsoleDeps {
   readonly options: ConnectionOptions
   /** The URL of the schema registry; empty if there is none. */
   readonly registry: string
-  /** Returns a node that runs, which can ask the others. */
+  /** Returns a running node, through which the console can query the other nodes. */
   readonly running: () => Node
 }
 
@@ -16,7 +16,10 @@ export interface ClusterConsole {
   close(): Promise<void>
 }
 
-/** Opens a console for the cluster. It runs beside the nodes, so that it stays up when some are killed. Its packages are loaded here, because most tests do not need them. */
+/**
+ * Opens a console for the cluster. It runs outside the nodes, so that it survives when they are killed. Its packages
+ * are loaded lazily, because most tests do not need them.
+ */
 export async function openClusterConsole({ options, registry, running }: ConsoleDeps): Promise<ClusterConsole> {
   const { startConsole } = await import('@millrace/console')
   const { ClusterWatch } = await import('@millrace/diagnostics')

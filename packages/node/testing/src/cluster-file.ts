@@ -1,4 +1,4 @@
-// The option `apply` of a test cluster.
+// Implements a test cluster's `apply` option.
 import { MillraceError } from '@millrace/base'
 import type { Admin } from '@millrace/client'
 import type { ClusterFile } from '@millrace/operations'
@@ -7,7 +7,10 @@ import type { TestTopic } from './test-topics.ts'
 
 type Topics = Readonly<Record<string, TestTopic>>
 
-/** Separates the topics that the test creates from those of the file, to which it only adds records. */
+/**
+ * Splits the `topics` option into topics to create, and topics from the cluster file that only need their records
+ * added.
+ */
 export function splitTopics(
   topics: Topics,
   file: ClusterFile | null,
@@ -25,7 +28,10 @@ export function splitTopics(
   return { own: Object.fromEntries(own), declared }
 }
 
-/** The cluster creates the users itself, so that `login` has their passwords and a test needs no secrets. */
+/**
+ * Applies a cluster file. The test cluster creates the file's users itself, so that `login` knows their passwords and
+ * tests need no secrets.
+ */
 export async function applyFile(
   file: ClusterFile,
   admin: Admin,

@@ -34,13 +34,13 @@ import type { TestClock } from './test-clock.ts'
 export interface SharedWorld {
   readonly network: DirectNetwork
   readonly clock: TestClock
-  /** The objects of the cluster's own bucket. */
+  /** The contents of the cluster's in-memory bucket. */
   readonly objects: Map<string, Uint8Array>
   /** Puts gateways and faults between the clients and a listener. */
   readonly intercept?: (streams: ByteStreams, log: Logger) => ByteStreams
 }
 
-/** Further plaintext listeners of a cluster with one node. */
+/** Additional plaintext listeners for a single-node cluster. */
 export interface ExtraListeners {
   readonly ports: readonly number[]
   intercept(streams: ByteStreams, log: Logger): ByteStreams
@@ -49,7 +49,7 @@ export interface ExtraListeners {
 /** One run of a node, from start to exit. */
 interface Incarnation {
   readonly killable: KillableWorld
-  /** Rejects if the node cannot start. Never settles if the node is killed before. */
+  /** Rejects if the node cannot start. Never settles if the node is killed during startup. */
   readonly started: Promise<Node>
   /** Null until the node has started. */
   node: Node | null
@@ -66,7 +66,7 @@ export class ClusterNode {
   readonly paths = { network: new LatencyPath(), disk: new LatencyPath() }
   disk: FaultyDisk
   isPaused = false
-  /** Its disk was replaced, so the others may know it although it knows nobody. */
+  /** Whether the node's disk was replaced. It then looks new to itself, but other nodes may still know it. */
   private isWiped = false
   private raftStore: RaftStoreFactory
   private readonly config: NodeConfig
@@ -84,7 +84,7 @@ export class ClusterNode {
     this.raftStore = new MemoryRaftStores()
   }
 
-  /** The name of the node on the network between nodes. */
+  /** The node's host name on the inter-node network. */
   get name(): string {
     return this.config.peer.advertised.host
   }
@@ -94,7 +94,7 @@ export class ClusterNode {
     return this.running?.node ?? null
   }
 
-  /** Resolves when the node serves clients and, if it shall be one, is a voter. */
+  /** Resolves when the node serves clients and, if it is meant to be a voter, has become one. */
   async start({ wipe = false }: { readonly wipe?: boolean } = {}): Promise<void> {
     this.refusePaused()
     if (this.running === null) {
@@ -115,7 +115,7 @@ export class ClusterNode {
     this.refusePaused()
     const { running } = this
     if (running === null) return
-    // A node that is killed or fails during its shutdown never completes it.
+    // Also wait for the node's exit, because `stop` never resolves if the node is killed or fails during shutdown.
     await Promise.race([running.node?.stop(), new Promise<void>((resolve) => running.killable.atEnd(resolve))])
     if (this.running === running) this.kill()
   }
@@ -189,7 +189,10 @@ export class ClusterNode {
     return withPresentTimestamps(intercept?.(streams, this.log) ?? streams, clock)
   }
 
-  /** Client TLS connections can be interrupted, too. Nodes communicate in memory, without TLS. */
+  /**
+   * Returns a TLS implementation whose client connections are subject to network faults. Nodes communicate in memory,
+   * without TLS.
+   */
   private tls(): Tls {
     const { clock } = this.shared
     const inner = new NodeTls(this.log, new RateLimitedLog(this.log, clock))
@@ -210,7 +213,7 @@ export class ClusterNode {
 
   private async untilReady(running: Incarnation): Promise<void> {
     const { id } = this
-    // After the world has ended, `started` and `ready` never settle.
+    // Reject if the node is killed, because `started` and `ready` would then never settle.
     const killed = new Promise<never>((_, reject) =>
       running.killable.atEnd(() => reject(endedBeforeReady(id, running))),
     )

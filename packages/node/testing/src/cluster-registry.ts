@@ -7,7 +7,9 @@ import type { Node } from '@millrace/server'
 interface ClusterRegistryOptions {
   readonly connection: ConnectionOptions
   readonly closeTimeoutMs: number
-  /** Returns a running node, whose users and ACLs apply. Null: the registry requires no authentication. */
+  /**
+   * Returns a running node whose users and ACLs the registry applies. Null if the registry requires no authentication.
+   */
   readonly authorizingNode: (() => Node) | null
 }
 
@@ -18,8 +20,8 @@ export interface ClusterRegistry {
 }
 
 /**
- * Starts a schema registry over the topic `_schemas` of the cluster. It runs beside the nodes, so that its URL stays the same whichever node is
- * killed. Its package is loaded here, because most tests do not need it.
+ * Starts a schema registry on the cluster's `_schemas` topic. It runs outside the nodes, so that its URL keeps working
+ * whichever node is killed. Its package is loaded lazily, because most tests do not need it.
  */
 export async function startClusterRegistry(options: ClusterRegistryOptions): Promise<ClusterRegistry> {
   const { connection, closeTimeoutMs, authorizingNode } = options
@@ -48,7 +50,7 @@ export async function startClusterRegistry(options: ClusterRegistryOptions): Pro
   }
 }
 
-/** Decides as the registry inside a node does, so that a test need not wait for a changed ACL or password to apply. */
+/** Checks access directly against a node's state, so that ACL and password changes apply immediately. */
 function nodeAccess(runningNode: () => Node): RegistryAccess {
   return {
     authenticate: async (source) => {

@@ -12,8 +12,9 @@ export interface SecurityOptions {
   /** Enables authorization, with these ACLs, for example from `aclsFor`. Like `users`, it requires TLS and SASL. */
   readonly acls?: readonly NewAcl[]
   /**
-   * Whether the cluster requires TLS, SASL and ACLs, and `cluster.client` and `cluster.connection` are not those of a super user. Default: true if the
-   * variable `MILLRACE_TEST_SECURED` is 1, and the test gives no `users`, `acls` or security settings.
+   * Makes the cluster require TLS, SASL and ACLs, with `cluster.client` and `cluster.connection` using an ordinary user
+   * instead of a super user. Default: true if `MILLRACE_TEST_SECURED` is 1 and the test sets no `users`, `acls` or
+   * security settings.
    */
   readonly secured?: boolean
 }
@@ -21,13 +22,13 @@ export interface SecurityOptions {
 /** How one user connects to a test cluster. */
 export interface TestLogin {
   readonly user: string
-  /** For `createClient`, `app.run` and everything else that takes connection options. */
+  /** The connection options for `createClient`, `app.run` and similar functions. */
   readonly connection: ConnectionOptions & { readonly bootstrap: string[] }
-  /** The same as Kafka's client settings, for a properties file. */
+  /** `connection` expressed as Kafka client properties, for a properties file. */
   readonly clientProperties: Readonly<Record<string, string>>
 }
 
-/** An application of a test. Its user gets a new name by default. */
+/** An application under test. By default, its user gets a generated name. */
 export type TestApplication = Omit<Application, 'user'> & {
   /** The user who gets the ACLs. Default: a new one with a name such as `producer-1`. */
   readonly user?: string
@@ -38,7 +39,7 @@ type Properties = Readonly<Record<string, string>>
 
 /** The cluster's own methods authenticate as this user, so that they work whatever the ACLs are. */
 const SUPER_USER = 'test-cluster'
-/** The user of `cluster.connection` with the option `secured`. */
+/** The user that `cluster.connection` logs in as when `secured` is set. */
 const ORDINARY_USER = 'test-application'
 const ORDINARY_ACLS = (['topic', 'group', 'transactional-id', 'cluster'] as const).map((resourceType): NewAcl => ({
   resourceType,
@@ -63,7 +64,7 @@ export class ClusterSecurity {
   private readonly acls: readonly NewAcl[]
   private readonly hasAuthorizer: boolean
   private readonly defaultUser: string
-  /** How the users that exist from the start authenticate. */
+  /** The SASL mechanism of the cluster's initial users. */
   private readonly mechanism: Mechanism
   private readonly passwords: Map<string, string>
   private applications = 0
@@ -134,14 +135,17 @@ export class ClusterSecurity {
     if (this.acls.length > 0) await admin.acls.create(this.acls)
   }
 
-  /** An existing user keeps its password. */
+  /** Creates a user. If the user already exists, its password is unchanged. */
   async addUser(admin: Admin, user: string, password = newPassword()): Promise<void> {
     if (this.passwords.has(user)) return
     this.passwords.set(user, password)
     if (this.isSecured) await storeUsers(admin, { [user]: password })
   }
 
-  /** Creates the user if it is new, and grants it the ACLs, as far as the cluster has either. */
+  /**
+   * Creates the application's user if needed, and grants its ACLs. Skips either step if the cluster lacks
+   * authentication or authorization.
+   */
   async addApplication(admin: Admin, application: TestApplication): Promise<TestLogin> {
     const { user = `${application.kind}-${++this.applications}` } = application
     const acls = aclsFor({ ...application, user })
@@ -192,7 +196,7 @@ function newPassword(): string {
 
 async function storeUsers(admin: Admin, passwords: Properties): Promise<void> {
   const credentials = Object.entries(passwords).map(([user, password]) => ({ user, password }))
-  // Kafka's protocol allows one mechanism of a user in a request.
+  // Send one request per mechanism, because Kafka's protocol allows a user only once per request.
   for (const mechanism of credentials.length === 0 ? [] : SCRAM_MECHANISMS)
     await admin.scram.set(credentials.map((one) => ({ ...one, mechanism })))
 }

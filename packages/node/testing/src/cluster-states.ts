@@ -7,11 +7,14 @@ import { groupProgress, progressText } from './group-progress.ts'
 
 /** How long to wait for a state. */
 export interface WaitOptions {
-  /** After how many milliseconds the call rejects and says what is missing. Default: `timeoutMs` of the cluster. */
+  /**
+   * The timeout in milliseconds, after which the call rejects and says what is missing. Default: the cluster's
+   * `timeoutMs`.
+   */
   readonly timeoutMs?: number
 }
 
-/** Which records to read, and as what. */
+/** Which records to read, and how to decode them. */
 export interface ReadOptions<K, V> extends WaitOptions {
   /** Wait for at least this many records. Default 0: read the existing records. */
   readonly count?: number
@@ -142,7 +145,10 @@ export class ClusterStates {
     return records.sort((a, b) => a.partition - b.partition || a.offset - b.offset)
   }
 
-  /** Polls until there is a result. A cluster error, such as an unknown topic, may be transient, so it is only recorded as the last observation. */
+  /**
+   * Polls until there is a result. Cluster errors such as an unknown topic may be transient, so they are only kept for
+   * the timeout message.
+   */
   private async until<T>(
     what: string,
     options: WaitOptions,

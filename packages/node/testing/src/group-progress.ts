@@ -1,6 +1,6 @@
 import type { Admin, GroupDescription, TopicPartition } from '@millrace/client'
 
-/** How far a group is in one of its partitions. */
+/** A group's progress in one partition. */
 export interface PartitionProgress extends TopicPartition {
   /** The committed offset, or the start offset of a share group. It is null if the group has none. */
   readonly offset: number | null
@@ -10,7 +10,7 @@ export interface PartitionProgress extends TopicPartition {
   readonly isCaughtUp: boolean
 }
 
-/** Returns the progress of a group in the partitions that it has committed, and in all that its members read. */
+/** Returns a group's progress in every partition that has a committed offset or is read by a member. */
 export async function groupProgress(admin: Admin, group: string): Promise<readonly PartitionProgress[]> {
   const [{ type, members, state }] = (await admin.groups.describe([group])) as [GroupDescription]
   const committed = await (type === 'share' ? admin.shareGroups : admin.groups).offsets(group)

@@ -30,11 +30,16 @@ import { type Duration, durationMs, steadyNow, TestClock } from './test-clock.ts
 import type { Delays, Endpoint, HoldOptions, RequestHold, TestCluster, TestClusterOptions } from './test-cluster.ts'
 import { createTopics, sendAll, type TestRecord } from './test-topics.ts'
 
-/** Short, because the nodes are killed next. */
+/** How long clients may take to close. This is short because the nodes are about to be killed anyway. */
 const CLIENT_CLOSE_TIMEOUT_MS = 5_000
-/** Less than the usual 4 s for a state, so that another node is asked if one is paused. */
+/**
+ * Shorter than the default 4 s wait for a cluster state, so that there is time to try another node if one is paused.
+ */
 const REQUEST_TIMEOUT_MS = 1_500
-/** After the clock was moved, a node serves as soon as the controller has confirmed it. One without a controller is not waited for any longer. */
+/**
+ * How long to wait for nodes to serve again after a clock jump. They need the controller's confirmation, so a node
+ * without a controller times out.
+ */
 const SERVING_TIMEOUT_MS = 1_000
 const POLL_INTERVAL_MS = 5
 
@@ -106,7 +111,7 @@ class InProcessCluster implements TestCluster {
   private readonly holds = new RequestHolds()
   private readonly nodes: readonly ClusterNode[]
   private readonly reserved: ReservedPorts
-  /** For the functions of the test cluster. */
+  /** The client that the test cluster's own methods use. */
   private readonly observer: Client
   private readonly states: ClusterStates
   private readonly security: ClusterSecurity
@@ -305,7 +310,7 @@ class InProcessCluster implements TestCluster {
     check('cluster.advance', CLUSTER.advance, { by })
     const serving = this.active().filter(({ node }) => node?.broker?.status().serving === true)
     this.clock.advance(durationMs(by))
-    // What is due runs in the next turns of the event loop.
+    // Let the timers that are now due run.
     await sleep(POLL_INTERVAL_MS)
     const deadlineMs = steadyNow() + SERVING_TIMEOUT_MS
     while (serving.some(({ node }) => node?.broker?.status().serving === false) && steadyNow() < deadlineMs)
@@ -320,7 +325,7 @@ class InProcessCluster implements TestCluster {
   }
 
   async close(): Promise<void> {
-    // Clients close gracefully, and would wait for a node on which a test left a fault.
+    // Clear all faults first, or the clients' graceful close would wait for a faulty node.
     for (const node of this.nodes) node.clearFaults()
     this.holds.releaseAll()
     await this.heal().catch(() => undefined)

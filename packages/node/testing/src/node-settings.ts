@@ -4,22 +4,22 @@ import { type NodeConfig, readNodeConfig } from '@millrace/server'
 /** The URL that stands for a test cluster's own bucket. */
 export const MEMORY_BUCKET_URL = 'file:///test-cluster-memory'
 
-/** A test should not wait for uploads and local retention. */
+/** Tiered storage settings with short intervals, so that tests need not wait for uploads and local retention. */
 export const TIERED_STORAGE: Readonly<Record<string, string>> = {
   'remote.log.storage.url': MEMORY_BUCKET_URL,
   'remote.log.manager.task.interval.ms': '100',
   'log.retention.check.interval.ms': '100',
 }
 
-/** The settings of a node in a rack, with which it refers consumers to the replicas in their racks. */
+/** Returns the settings that put a node in a rack and make it direct consumers to a replica in their own rack. */
 export function rackSettings(rack: string | undefined): Readonly<Record<string, string>> {
   if (rack === undefined) return {}
   return { 'broker.rack': rack, 'replica.selector.class': 'org.apache.kafka.common.replica.RackAwareReplicaSelector' }
 }
 
 /**
- * The name of a node on the network between nodes. With secured listeners it is an address of this machine, where connections between nodes need
- * no TLS.
+ * Returns a node's host name on the inter-node network. Secured clusters use loopback addresses, on which inter-node
+ * TLS is not required.
  */
 function nodeName(id: number, isSecured: boolean): string {
   return isSecured ? `127.0.1.${id}` : `node${id}`
@@ -51,7 +51,7 @@ export function buildNodeConfig(
     'default.replication.factor': String(replicas),
     'min.insync.replicas': String(Math.max(1, replicas - 1)),
     'group.initial.rebalance.delay.ms': '0',
-    // Tests list the topics that they have created.
+    // Disable the audit log, so that topic listings show only the topics that the test created.
     'changes.topic.enable': 'false',
     ...properties,
   }

@@ -2,16 +2,23 @@ import { randomInt } from 'node:crypto'
 import { createSocket, type Socket } from 'node:dgram'
 import { createServer } from 'node:net'
 
-/** Operating systems take the ports of outgoing connections from 32768 on or higher. A port below cannot be taken by one while a node restarts. The rest is left to other servers of a test, which restart, too. */
+/**
+ * The start of the port range for test clusters. The range is below the ephemeral ports (32768 and up), so an outgoing
+ * connection cannot take a restarting node's port. Other low ports are left for a test's other servers, which also
+ * restart.
+ */
 const FIRST_PORT = 12_000
 const LAST_PORT = 20_000
 
-/** Different free ports. No other test on this machine gets them while this process runs, so that a server can restart on its port. */
+/**
+ * Returns distinct free ports. They stay reserved against other tests until this process exits, so that a server can
+ * restart on its port.
+ */
 export async function freePorts(count: number): Promise<readonly number[]> {
   return (await reservePorts(count)).ports
 }
 
-/** Ports that no other test cluster on this machine gets before `release`, also while no node listens on them. */
+/** Ports that no other test cluster on this machine can take until `release`, even while no node listens on them. */
 export interface ReservedPorts {
   readonly ports: readonly number[]
   release(): void
@@ -35,8 +42,8 @@ export async function reservePorts(count: number): Promise<ReservedPorts> {
 }
 
 /**
- * Reserves a TCP port; null if it is in use or reserved. The reservation is a UDP socket on the same port: UDP has ports of its own, the operating
- * system gives each to one process only, and takes it back when the process dies.
+ * Reserves a TCP port, or returns null if it is in use or reserved. The lock is a UDP socket with the same port number:
+ * it does not block TCP, only one process can hold it, and it is released when that process dies.
  */
 export async function reservePort(port: number): Promise<Socket | null> {
   const socket = await tryBind(port)
@@ -45,7 +52,7 @@ export async function reservePort(port: number): Promise<Socket | null> {
   return null
 }
 
-/** Null if the port is reserved. */
+/** Binds the UDP socket that reserves a port. Returns null if the port is already reserved. */
 function tryBind(port: number): Promise<Socket | null> {
   return new Promise((resolve) => {
     const socket = createSocket('udp4')

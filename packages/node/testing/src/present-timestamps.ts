@@ -4,12 +4,13 @@ import { baseTimestamp, crcMatches, maxTimestamp, setMaxTimestamp, splitBatches,
 import { decodeFrame, RequestSplitter } from './request-splitter.ts'
 import type { TestClock } from './test-clock.ts'
 
-/** How old a record's timestamp can be when a client stamped it with the present: the usual delivery timeout. */
+/** A record timestamp up to this old counts as "now". This is the default delivery timeout. */
 const PRESENT_MS = 120_000
 
 /**
- * Clients keep the real time when a test moves the clocks of the nodes. A record that a client stamps with the present would then be old from the
- * start, and retention would delete it. So such timestamps become the present of the nodes; all others stay as they are.
+ * Shifts the timestamps of newly produced records to the nodes' clock. Clients stay on real time when a test advances
+ * that clock, so their records would look old and be deleted by retention. Timestamps that are not close to the real
+ * time are left unchanged.
  */
 export function withPresentTimestamps(inner: ByteStreams, clock: TestClock): ByteStreams {
   return {

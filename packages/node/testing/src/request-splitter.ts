@@ -2,7 +2,7 @@ import { decodeRequest } from '@millrace/protocol'
 import { readInt16, readInt32 } from '@millrace/records'
 
 const LENGTH_BYTES = 4
-/** The bytes of a request up to the end of its API key. */
+/** The size of a request's length prefix and API key. */
 const START_BYTES = 6
 
 /** A part of a connection's bytes. It is valid only as long as the chunk that it came from. */
@@ -15,7 +15,7 @@ export interface Piece {
 /** Finds the requests of some APIs in the bytes of a connection. All other bytes pass without being buffered. */
 export class RequestSplitter {
   private readonly isWanted: (apiKey: number) => boolean
-  /** How many bytes of the current request are still to pass. */
+  /** How many more bytes of the current request pass through unbuffered. */
   private passing = 0
   /** The beginning of a request is kept until `needed` bytes of it have arrived. */
   private begun: Uint8Array[] = []

@@ -3,7 +3,7 @@ import { type CertificateAuthority, createCa } from '@millrace/certificates'
 
 const MODULE = 'org.apache.kafka.common.security.plain.PlainLoginModule'
 
-/** One for all clusters of the process, because a new key takes long. */
+/** The keys shared by all clusters in the process, because generating a key is slow. */
 let shared: { readonly ca: CertificateAuthority; readonly keystore: Readonly<Record<string, string>> } | null = null
 
 /** The certificate of the CA that clients trust. */

@@ -1,7 +1,7 @@
 import { type Clock, parseDurationLiteral, type Timer, type Timers } from '@millrace/base'
 import { SystemTimers } from '@millrace/runtime'
 
-// Taken when the module is loaded: test runners can replace the global clocks by simulated ones, which would stop the nodes.
+// Capture the real clocks at load time, because a test runner's fake timers would stop the nodes.
 const { now: wallNow } = Date
 /** Milliseconds of the real monotonic clock. */
 export const steadyNow = performance.now.bind(performance)
@@ -9,16 +9,16 @@ export const steadyNow = performance.now.bind(performance)
 /** A duration in milliseconds, or with a unit, such as `90s`, `10m`, `12h` or `7d`. */
 export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`
 
-/** The milliseconds of a duration; NaN if it is not one. */
+/** Converts a duration to milliseconds. Returns NaN if it is invalid. */
 export function durationMs(duration: unknown): number {
   if (typeof duration === 'number') return duration >= 0 && duration < Number.POSITIVE_INFINITY ? duration : Number.NaN
   return parseDurationLiteral(String(duration))
 }
 
-/** The clocks of all nodes of a cluster: real time, and what the test has added to it. */
+/** The clock shared by all nodes of a cluster: real time plus however far the test has advanced it. */
 export class TestClock implements Clock {
   readonly isExact = true
-  /** By how much the nodes are ahead of real time. */
+  /** How far the nodes are ahead of real time. */
   aheadMs = 0
   private readonly timers = new Set<TestTimers>()
 
@@ -30,19 +30,19 @@ export class TestClock implements Clock {
     return wallNow() + this.aheadMs
   }
 
-  /** The real time, as the clients have it. */
+  /** The real time, which clients use. */
   realMs(): number {
     return wallNow()
   }
 
-  /** The timers of one node, until `end`. */
+  /** Creates the timers for one node. They follow this clock until their `end` is called. */
   newTimers(): TestTimers {
     const timers = new TestTimers(this, () => this.timers.delete(timers))
     this.timers.add(timers)
     return timers
   }
 
-  /** Moves all clocks. What is due then runs in the next turn of the event loop. */
+  /** Advances the clock. Timers that become due run in the next event loop turn. */
   advance(ms: number): void {
     this.aheadMs += Math.round(ms)
     for (const timers of this.timers) timers.clockMoved()

@@ -14,15 +14,21 @@ export interface TestClusterOptions extends SecurityOptions {
   /** Topics that exist when the cluster is ready, by name, with their first records. */
   readonly topics?: Readonly<Record<string, TestTopic>>
   /**
-   * The path of a file or directory for `millrace apply`. Replicas are limited to `nodes`, schemas start the registry, and connectors are skipped. The
-   * file's ACLs apply with the option `acls`, which may be empty. `login` has its users and applications, and `topics` can add records to its topics.
+   * The path of a file or directory for `millrace apply`. Replication factors are capped at `nodes`, schemas start the
+   * registry, and connectors are skipped.
+   *
+   * The file's ACLs are enforced if the `acls` option is set, even to an empty list. Use `login` to connect as the
+   * file's users and applications, and `topics` to add records to its topics.
    */
   readonly apply?: string
   /** Settings of every node, with Kafka's names. They override the defaults of a test cluster. */
   readonly properties?: Readonly<Record<string, string>>
   /** Gives the cluster the API versions, limits and rejections of another service. `msk-iam` requires TLS and SASL, so connect with `cluster.connection`. */
   readonly imitate?: ImitatedService
-  /** The racks of the nodes, in turn. A consumer with the option `rack` then reads from the replica in its rack. */
+  /**
+   * The racks to assign to the nodes, round-robin. A consumer with the `rack` option then reads from the replica in its
+   * rack.
+   */
   readonly racks?: readonly string[]
   /** Whether every node has an HTTP endpoint, with /metrics and /groups. */
   readonly http?: boolean
@@ -84,9 +90,11 @@ export interface TestCluster extends AsyncDisposable {
   /** `http://host:port` of every node's HTTP endpoint, or `https://…` on a secured cluster; empty without the option `http`. */
   readonly http: readonly string[]
   /**
-   * `http://host:port` of the schema registry, whose schemas are in the topic `_schemas`; empty without the option `registry`. It stays up when nodes are killed, as
-   * long as the others can serve that topic. With the option `acls` it requires a login and applies the ACLs, so pass it the `connection` of a user. Otherwise it is
-   * open, even with `users`.
+   * The schema registry's URL (`http://host:port`), or empty without the `registry` option. The registry survives
+   * killed nodes as long as its `_schemas` topic is available.
+   *
+   * With the `acls` option, it requires a login and enforces the ACLs, so pass it a user's `connection`. Otherwise it
+   * is open, even with `users`.
    */
   readonly registry: string
   /** `http://host:port` of the console; empty without the option `console`. It stays up when nodes are killed, and requires no authentication, even with `users`. */
@@ -99,15 +107,15 @@ export interface TestCluster extends AsyncDisposable {
   /** A node's disk, with its files under `/data`. */
   disk(id: number): Disk
 
-  /** How a user of the options `users` and `apply`, or of `addApplication` connects. */
+  /** Returns the connection details of a user created by `users`, `apply` or `addApplication`. */
   login(user: string): TestLogin
   /**
-   * Creates a user with exactly the ACLs that `aclsFor` returns, or grants them to an existing user. Resolves when all running nodes know both. On an
-   * open cluster it only returns the addresses.
+   * Grants an application's user exactly the ACLs that `aclsFor` returns, creating the user if needed. Resolves when
+   * all running nodes have applied the change. On an unsecured cluster, it only returns the addresses.
    */
   addApplication(application: TestApplication): Promise<TestLogin>
 
-  /** Writes records to a topic, with the formats of a producer if they are given. Resolves when all in-sync replicas have them. */
+  /** Writes records to a topic, optionally with key and value formats. Resolves when all in-sync replicas have them. */
   send<K = Data, V = unknown>(
     topic: string,
     records: readonly TestRecord<NoInfer<V> | null, NoInfer<K>>[],
@@ -117,7 +125,7 @@ export interface TestCluster extends AsyncDisposable {
   records<K = string, V = string>(topic: string, options?: ReadOptions<K, V>): Promise<ConsumedRecord<K, V>[]>
   /** The node that leads a partition (default 0). Waits until a running node is elected. */
   leader(topic: string, partition?: number, options?: WaitOptions): Promise<number>
-  /** Waits until all replicas of a topic are in sync, or those of all topics. */
+  /** Waits until all replicas of a topic are in sync. Without `topic`, it waits for all topics. */
   inSync(topic?: string, options?: WaitOptions): Promise<void>
   /** Waits until a consumer group has finished its rebalance, optionally with the given number of `members`. */
   stable(group: string, options?: StableOptions): Promise<GroupDescription>

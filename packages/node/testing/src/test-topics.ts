@@ -72,7 +72,9 @@ export function encode(value: unknown, what: string): Data | null {
   })
 }
 
-/** The error if there is no JSON for the value; undefined for example for a function. */
+/**
+ * Like `JSON.stringify`, but returns the error instead of throwing it. Returns undefined for values such as functions.
+ */
 function tryStringify(value: unknown): string | undefined | Error {
   try {
     return JSON.stringify(value)

@@ -4,10 +4,10 @@ import { createTestCluster } from '../src/index.ts'
 import { answersOf, PROPERTIES, report } from './access/matrix.ts'
 import { RULE_SETS } from './access/rules.ts'
 
-// Written by `npm run e2e -- access --record`.
+// Apache Kafka's responses, recorded with `npm run e2e -- access --record`.
 const KAFKA = readFileSync(new URL('access/kafka.txt', import.meta.url), 'utf8')
 
-// Other systems have only one loopback address without configuration.
+// Linux only, because other systems have just one loopback address by default.
 test.runIf(process.platform === 'linux')(
   'who may do what is the same as with the authorizer of Apache Kafka',
   async () => {

@@ -42,7 +42,7 @@ const LATE_METRICS = [
   'millrace_scheduler_overdue_seconds',
   'millrace_retries_waiting_records',
   'nodejs_gc_duration_seconds_sum',
-  // It is missing while the coordinator loads, which the scheduler causes.
+  // This metric is absent while the transaction coordinator loads, which the scheduler triggers.
   'millrace_broker_open_transactions',
 ]
 
@@ -76,16 +76,16 @@ async function scraped(): Promise<Sample[]> {
 
 /** The labels of every exported metric. */
 const labels = new Map<string, Set<string>>()
-/** Prometheus adds these to every metric. */
+/** The labels that Prometheus adds to every metric. */
 const TARGET = ['job', 'instance']
 
 beforeAll(async () => {
   for (const sample of await scraped()) labels.set(sample.name, new Set([...Object.keys(sample.labels), ...TARGET]))
-  // The metric of Prometheus itself that tells whether it could scrape a target.
+  // Prometheus's own metric for whether a scrape succeeded.
   labels.set('up', new Set(TARGET))
-  // Only nodes with TLS export it, as `node/server/test/security/secure-node.slow.test.ts` shows.
+  // Only nodes with TLS export this metric. `node/server/test/security/secure-node.slow.test.ts` covers it.
   labels.set('millrace_certificate_end_timestamp_seconds', new Set(['listener', ...TARGET]))
-  // The alerts themselves, with the labels of what they are about.
+  // Prometheus's own metric for alerts, with the labels of their targets.
   labels.set('ALERTS', new Set(['alertname', ...TARGET]))
 })
 

@@ -22,7 +22,7 @@ it('nodes count written, replicated and read records and bytes', async () => {
   const bytes = Math.max(...produced.map(Number))
   expect(bytes).toBeGreaterThan(3000)
   expect(bytes).toBeLessThan(4000)
-  // The leader first.
+  // Order the nodes with the leader first.
   const nodes = produced[0] === bytes ? cluster.http : [...cluster.http].reverse()
   expect(await counted(nodes, 'produced_bytes')).toEqual([bytes, 0])
   expect(await counted(nodes, 'produced_batches')).toEqual([3, 0])

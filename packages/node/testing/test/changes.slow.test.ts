@@ -12,7 +12,7 @@ function changingCluster(options: TestClusterOptions = {}): Promise<TestCluster>
   return createTestCluster({ ...options, properties: { 'changes.topic.enable': 'true', ...options.properties } })
 }
 
-/** The changes that the nodes have written, the oldest first, once there are so many. */
+/** Waits until the audit log has `count` changes, and returns them oldest first. */
 async function changesOf(cluster: TestCluster, count: number): Promise<readonly ChangeRecord[]> {
   await eventually('the topic', async () => {
     const topics = await cluster.client.admin.listTopics()
@@ -23,7 +23,7 @@ async function changesOf(cluster: TestCluster, count: number): Promise<readonly 
   return changes.toSorted((one, other) => (one.time < other.time ? -1 : one.time > other.time ? 1 : 0))
 }
 
-/** What happened to what. */
+/** Formats each change as "action type name". */
 function reported(records: readonly ChangeRecord[]): readonly string[] {
   return records.flatMap(({ changes }) => changes.map(({ type, name, action }) => `${action} ${type} ${name}`))
 }
@@ -152,7 +152,7 @@ test('a reset of offsets is written, and neither the commits of consumers nor co
   const { client } = cluster
   const consumer = client.consumer({ group: 'billing', topics: ['orders'], from: 'earliest' })
   let read = 0
-  // The record at which a program stops is not committed.
+  // Read two records, because the one at which the loop breaks is not committed.
   for await (const _ of consumer) if (++read === 2) break
   await consumer.close()
   await client.admin.groups.alterOffsets('billing', [{ topic: 'orders', partition: 0, offset: 0 }])

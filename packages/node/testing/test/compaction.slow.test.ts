@@ -13,11 +13,11 @@ const kcat = await run('kcat', ['-V']).then(
   () => true,
   () => false,
 )
-/** Compacts without delay. The minimum size of a segment is one megabyte. */
+/** Broker settings that make compaction run without delay. Segments cannot be smaller than one megabyte. */
 const PROPERTIES = { 'log.cleaner.backoff.ms': '100', 'offsets.topic.num.partitions': '1' }
 const CONFIGS = { 'cleanup.policy': 'compact', 'segment.bytes': '1048576', 'min.cleanable.dirty.ratio': '0.01' }
 
-/** The total size of files with this ending in a directory of a node. */
+/** Returns the total size of the `.log` files in a node's partition directory. */
 async function bytesOn(cluster: TestCluster, id: number, directory: string): Promise<number> {
   const entries = await new Promise<readonly DirEntry[]>((resolve, reject) =>
     cluster.disk(id).list(`/data/${directory}`, (error, found) => (error === null ? resolve(found) : reject(error))),
@@ -25,7 +25,7 @@ async function bytesOn(cluster: TestCluster, id: number, directory: string): Pro
   return entries.filter(({ name }) => name.endsWith('.log')).reduce((sum, { size }) => sum + size, 0)
 }
 
-/** Records with values of a kilobyte and repeated keys; every tenth is a tombstone. */
+/** Writes 1 KB records with repeating keys. Every tenth record is a tombstone. */
 async function write(cluster: TestCluster, from: number, count: number): Promise<void> {
   const producer = cluster.client.producer({ lingerMs: 1 })
   const records = Array.from({ length: count }, (_, i) => {
@@ -60,7 +60,7 @@ function latest(lines: readonly Line[]): Map<string, string> {
 
 const OUTPUT = { maxBuffer: 1 << 26, timeout: 120_000 }
 
-/** Runs kcat and returns its output. */
+/** Parses kcat's output, which has one `key=value` per line. */
 function linesOf(output: string): Line[] {
   return output
     .trim()
@@ -100,7 +100,7 @@ describe('a compacted topic', () => {
     await write(cluster, 0, 1500)
     const { leader } = (await cluster.client.admin.describeTopic(TOPIC)).partitions[0]!
     const [behind, wiped] = [1, 2, 3].filter((id) => id !== leader) as [number, number]
-    // When it restarts, the leader's log has gaps below the end of its own log.
+    // While this follower is down, compaction leaves gaps in the leader's log below the follower's end offset.
     cluster.kill(behind)
     await write(cluster, 1500, 3500)
     for (const id of [leader, wiped]) await compacted(cluster, id, 1_800_000)
@@ -125,7 +125,7 @@ describe('a compacted topic', () => {
     const { stdout } = await run('kcat', args, OUTPUT)
     const lines = linesOf(stdout)
     expect(latest(lines)).toEqual(wanted(4000))
-    // Also from an offset inside a gap.
+    // Reading also works from an offset inside a compaction gap.
     const { stdout: rest } = await run('kcat', args.with(6, '1000'), OUTPUT)
     expect(latest(linesOf(rest))).toEqual(wanted(4000))
 
@@ -179,7 +179,7 @@ describe('a compacted topic', () => {
     }
     await using cluster = await createTestCluster({ nodes: 3, properties })
     await cluster.client.admin.createTopic({ name: TOPIC, partitions: 1, replicationFactor: 3 })
-    // The topic has these offsets: kafkajs replaces a committed offset that it cannot read from.
+    // Write records for the offsets to commit, because kafkajs resets a committed offset that is out of range.
     await write(cluster, 0, 80)
     const kafka = retryingKafka(cluster)
     const consumer = kafka.consumer({ groupId: 'readers', ...LONG_SESSION })
@@ -200,7 +200,7 @@ describe('a compacted topic', () => {
       )
       return found[0]?.partitions[0]?.offset
     }
-    // A kafkajs consumer that has stopped by itself neither commits nor reports an error.
+    // Verify the commits, because a kafkajs consumer that has stopped by itself ignores them without an error.
     expect(await committed()).toBe('79')
     for (const id of [1, 2, 3])
       await eventually(`offsets compacted on node ${id}`, async () =>

@@ -7,7 +7,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { createTestCluster, type TestClusterOptions } from '../src/index.ts'
 import { eventually } from './eventually.ts'
 
-/** Three nodes with consoles, and a browser that keeps its cookie. */
+/** Starts three nodes with consoles, and a simulated browser that keeps its cookie. */
 async function start(options: TestClusterOptions) {
   const logs = [1, 2, 3].map(() => new MemoryLogger())
   const properties = { 'console.listener': '127.0.0.1:0' }

@@ -36,7 +36,10 @@ function kafkaOf(cluster: TestCluster, wires?: Wires): Kafka {
   return retryingKafka(cluster, { clientId: 'js', socketFactory: wires.socketFactory, retry })
 }
 
-/** Writes each record once: the tests compare committed offsets with the number of records, and a plain producer repeats a batch when its leader changes. */
+/**
+ * Produces idempotently. The tests compare committed offsets with record counts, and a plain producer can duplicate a
+ * batch on a leader change.
+ */
 async function produce(kafka: Kafka, from: number, count: number): Promise<void> {
   const producer = kafka.producer({ allowAutoTopicCreation: false, idempotent: true, maxInFlightRequests: 1 })
   await producer.connect()
@@ -165,7 +168,7 @@ describe('a consumer group of kafkajs', () => {
     await read([first, killed], 240)
     await allCommitted(admin, 240)
     await first.consumer.disconnect()
-    // It would retry for another minute.
+    // Do not await the killed consumer, which would keep retrying for another minute.
     void killed.consumer.disconnect().catch(() => undefined)
     await admin.disconnect()
   })
@@ -188,11 +191,11 @@ describe('a consumer group of kafkajs', () => {
     await sleep(100)
     const after = await member(kafka)
     await produce(kafka, 300, 50)
-    // It may not have committed the records that it read while the coordinator changed. Only these may be repeated.
+    // Only records read during the coordinator change may be redelivered, since they may not have been committed.
     const due = numbered(350).slice(300)
     await eventually('all that was not read is read', () => due.every((value) => after.values.includes(value)) || null)
     expect(after.values.filter((value) => Number(value.slice(1)) < 200)).toEqual([])
-    // kafkajs repeats a commit that failed only while it runs.
+    // Wait for the commits before disconnecting, because kafkajs retries a failed commit only while it runs.
     await allCommitted(admin, 350)
     await after.consumer.disconnect()
     await cluster.start(coordinator)

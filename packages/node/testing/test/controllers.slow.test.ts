@@ -40,7 +40,7 @@ function hasAddresses(id: number): boolean {
 }
 
 beforeAll(async () => {
-  // All files name the first three controllers, and are never changed.
+  // Every node's configuration lists the first three controllers, and never changes.
   const properties = { 'controller.quorum.voters': FIRST, 'broker.heartbeat.interval.ms': '200' }
   cluster = await createTestCluster({ nodes: 5, topics: { [TOPIC]: {} }, properties, timeoutMs: 20_000 })
 })
@@ -69,7 +69,7 @@ describe('the controllers of a running cluster', () => {
   it('can be replaced by others while the cluster works', async () => {
     for (const id of [4, 5]) await add(id)
     expect(await voters()).toEqual([1, 2, 3, 4, 5])
-    // One of them may be the active controller, which then hands over.
+    // One of the removed voters may be the active controller, which then hands over leadership.
     for (const id of [1, 2]) await remove(id)
     expect(await voters()).toEqual([3, 4, 5])
     await createAndWrite('replaced')
@@ -77,7 +77,7 @@ describe('the controllers of a running cluster', () => {
 
   it('are found again by all nodes after a restart with the old files', async () => {
     const ids = [1, 2, 3, 4, 5]
-    // The brokers keep the new addresses, which come with a heartbeat.
+    // Wait until every broker has stored the new controller addresses, which arrive with a heartbeat.
     await eventually('the addresses of the controllers', () => (ids.every(hasAddresses) ? true : null))
     for (const id of ids) cluster.kill(id)
     await Promise.all(ids.map((id) => cluster.start(id)))
@@ -88,7 +88,7 @@ describe('the controllers of a running cluster', () => {
 
   it('no longer include the removed ones, which can be shut down', async () => {
     for (const id of [1, 2]) cluster.kill(id)
-    // Of the configured controllers only node 3 is left, and it is down, too.
+    // Kill node 3, the last of the originally configured controllers.
     cluster.kill(3)
     cluster.kill(4)
     await cluster.start(4)

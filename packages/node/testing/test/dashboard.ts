@@ -13,15 +13,15 @@ const { panels: all } = JSON.parse(
   readonly panels: readonly (Panel & { readonly type: string })[]
 }
 
-/** The panels of Grafana's dashboard that show something. */
+/** The Grafana dashboard's panels, excluding row headers. */
 export const panels: readonly Panel[] = all.filter(({ type }) => type !== 'row')
 
-/** The query that Prometheus gets: Grafana has replaced its variables. */
+/** Substitutes Grafana's variables in an expression, giving the query that Prometheus would receive. */
 export function queryOf(expr: string): string {
   return expr.replaceAll('$__rate_interval', '40s').replaceAll(/\$(job|group)/g, '.*')
 }
 
-/** Causes the series that appear only with their first event: a rejected write and a waiting retry. */
+/** Causes a rejected write and a waiting retry, whose metric series appear only after their first event. */
 export async function causeFailures({ client }: TestCluster): Promise<void> {
   await client.admin.createTopics([
     { name: 'small', configs: { 'max.message.bytes': '100' } },

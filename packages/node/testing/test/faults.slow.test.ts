@@ -9,7 +9,7 @@ const WAIT = { timeoutMs: 20_000 }
 
 afterEach(() => void vi.useRealTimers())
 
-/** What happens first: the promise settles, or the time is over. */
+/** Resolves like the promise, or with 'nothing' after `ms`. */
 function within<T>(ms: number, promise: Promise<T>): Promise<T | 'nothing'> {
   return Promise.race([promise, sleep(ms, 'nothing' as const)])
 }
@@ -162,7 +162,7 @@ it('says what is wrong with a call', async () => {
   await expect(cluster.advance('1 week' as never)).rejects.toThrow('by must be milliseconds, or a duration')
 })
 
-// The test runner fails on an uncaught exception or an unhandled rejection.
+// This relies on the test runner failing on any uncaught exception or unhandled rejection.
 it.each(['a write', 'a new topic', 'retention', 'a shutdown', 'a start'] as const)(
   'a node whose only disk fails before %s stops alone, and starts again after the repair',
   async (step) => {

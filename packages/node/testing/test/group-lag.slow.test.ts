@@ -122,7 +122,7 @@ describe('the lag of a group of kafkajs', () => {
     expect(labels).toEqual(labels.map((one) => ({ ...one, ...owner })))
     expect(labels).toHaveLength(2)
 
-    // It must commit several times before its speed is known.
+    // The group must commit several times before its consumption rate is known.
     for (let round = 0; round < 4; round++) {
       await produce(cluster, 2)
       const end = 10 + round + 1
@@ -217,7 +217,7 @@ describe('the metrics', () => {
       ])
     const samples = await eventually('lag of all groups', async () => {
       const found = (await Promise.all(cluster.http.map(metrics))).flat()
-      // The metrics have a group before the end offsets of all its partitions are known.
+      // Wait for the full lag, because a group appears in the metrics before all its end offsets are known.
       const complete = found.filter(({ name, value }) => name === 'kafka_consumergroup_group_sum_lag' && value === 9)
       return complete.length === groups.length ? found : null
     })

@@ -1,4 +1,4 @@
-// Renders the chart of deploy/ with Helm, on machines that have it, and starts what the pods would start.
+// Renders the chart in deploy/ and runs what its pods would run. Skipped if Helm is not installed.
 import { execFile, execFileSync, spawnSync } from 'node:child_process'
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
@@ -51,7 +51,7 @@ describe.skipIf(spawnSync('helm', ['version']).error !== undefined)('the Helm ch
 
   beforeAll(() => {
     directory = mkdtempSync(join(tmpdir(), 'millrace-helm-'))
-    // The pod's shell starts this program, which prints its arguments.
+    // A stub `millrace` for the pod's shell to run. It prints its arguments.
     writeFileSync(join(directory, 'millrace'), '#!/bin/sh\nprintf "%s\\n" "$@"\n')
     chmodSync(join(directory, 'millrace'), 0o755)
   })
@@ -184,7 +184,7 @@ describe.skipIf(spawnSync('helm', ['version']).error !== undefined)('the Helm ch
     const serviceOf = (manifests: readonly Manifest[], index: number): Manifest | undefined =>
       manifests.find(({ metadata }) => metadata.name === `millrace-${index}-external`)
 
-    /** The node of pod `index`, whose file has this text. */
+    /** Returns the node configuration of pod `index`, given the text of its properties file. */
     function nodeOf(manifests: readonly Manifest[], index: number, text: string): NodeConfig {
       const overrides = argumentsOf(manifests, index).filter((_, at, all) => all[at - 1] === '--override')
       const { config, problems, withoutEffect } = readNodeConfig([text, ...overrides].join('\n'), 'localhost')

@@ -12,7 +12,7 @@ async function partitionsOf(cluster: TestCluster): Promise<{ leaders: number[]; 
   return { leaders: partitions.map(({ leader }) => leader), inSync: partitions.map(({ isr }) => isr.length) }
 }
 
-/** The partitions with a directory in a log directory of a node. */
+/** Lists the partitions stored in one of a node's log directories. */
 async function listDirectories(cluster: TestCluster, id: number, path: string): Promise<number[]> {
   const entries = await new Promise<readonly DirEntry[]>((resolve, reject) =>
     cluster.disk(id).list(path, (error, found) => (error === null ? resolve(found) : reject(error))),
@@ -71,7 +71,7 @@ describe('a node whose second log directory cannot be read', () => {
         return now.join() === PARTITIONS.map(wanted).join() ? true : null
       })
     await inSync(() => 3)
-    // It fails while the node is running, and is still broken at the next start.
+    // The disk fails while the node is running, and is still broken at the next start.
     cluster.failDisk(1, '/more')
     await write(cluster, 'b')
     await cluster.stop(1)
@@ -126,7 +126,7 @@ describe('a log whose files became shorter while its node was stopped', () => {
 
     await cluster.start(1)
     await cluster.inSync('t')
-    // A stopped node has everything in its files.
+    // Stop the node, so that all its data is flushed to its files.
     await cluster.stop(1)
     expect(size()).toBe(whole)
   })

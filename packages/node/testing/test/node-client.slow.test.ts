@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { NodeClientWorld } from '../../server/src/cluster/node-client.ts'
 import { createTestCluster, type TestCluster } from '../src/index.ts'
 
-/** A client inside of a node, which lives as long as the test. */
+/** Creates a client embedded in a node, and closes it when the test ends. */
 function clientIn(cluster: TestCluster, id: number): Client {
   const { broker, config } = cluster.node(id)
   if (broker === null) throw new Error(`node ${id} is no broker`)
@@ -43,7 +43,7 @@ test('a client inside of a node needs no login and may do everything, also on a 
   })
   const client = clientIn(cluster, 1)
   await client.admin.createTopic({ name: 'orders', partitions: 1 })
-  // Larger than a frame between nodes can be.
+  // Together, these records exceed the maximum size of an inter-node frame.
   const value = 'x'.repeat(900_000)
   const producer = client.producer()
   await Promise.all(Array.from({ length: 30 }, () => producer.send({ topic: 'orders', value })))

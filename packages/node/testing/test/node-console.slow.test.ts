@@ -8,7 +8,7 @@ import { createTestCluster, type TestCluster } from '../src/index.ts'
 import { reservePorts } from '../src/ports.ts'
 import { eventually } from './eventually.ts'
 
-/** The port is free, and the setting names it. */
+/** Reserves a free port, and returns it with the matching `console.listener` setting. */
 async function consoleListener(): Promise<{ readonly port: number; readonly properties: Record<string, string> }> {
   const reserved = await reservePorts(1)
   onTestFinished(() => reserved.release())
@@ -19,7 +19,7 @@ async function consoleListener(): Promise<{ readonly port: number; readonly prop
 const accept = 'application/json'
 const AUTHORIZER = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }
 
-/** The console then finds what the test has created, and need not retry. */
+/** Restarts the node, so that its console sees what the test has created without having to retry. */
 async function restart(cluster: TestCluster): Promise<void> {
   await cluster.stop(1)
   await cluster.start(1)

@@ -26,7 +26,7 @@ async function call(url: string, request: string, body?: object): Promise<Answer
   return { status: response.status, body: (await response.json()) as Answer['body'] }
 }
 
-/** A node serves before its registry does. */
+/** Waits for the registry's first response, since it starts after its node begins serving. */
 function begun(url: string): Promise<Answer> {
   return eventually('an answer of the registry', () => call(url, 'GET /').catch(() => null))
 }
@@ -150,13 +150,13 @@ test('the registries of all nodes give the same answers, also after nodes were k
   })
   expect(survived).toMatchObject({ body: { id: 3 } })
   nodes[2]?.kill()
-  // The registry waits 8 s for the topic.
+  // Fast-forward the clock, because the registry waits 8 s for its topic.
   const hurry = setInterval(() => clock.advance(500), 20)
   const refused = await call(second, 'POST /subjects/d/versions', { schema: '"float"' }).finally(() =>
     clearInterval(hurry),
   )
   expect(refused).toMatchObject({ status: 503, body: { message: expect.stringContaining('_schemas within') } })
-  // The registry does not keep its node from ending.
+  // The registry must not block its node's shutdown.
   const began = performance.now()
   await nodes[1]?.stop()
   expect(performance.now() - began).toBeLessThan(20_000)

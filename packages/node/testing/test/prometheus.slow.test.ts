@@ -1,4 +1,4 @@
-// Runs the files of deploy/ in Prometheus, on machines that have it.
+// Runs the files in deploy/ in Prometheus. Skipped if Prometheus is not installed.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -53,7 +53,7 @@ describe.skipIf(isMissing('prometheus'))('the dashboard with Prometheus', () => 
       rule_files: [join(DEPLOY, 'alerts.yaml')],
       scrape_configs: [{ job_name: 'millrace', static_configs: [{ targets }] }],
     }
-    // JSON is YAML, too.
+    // JSON is valid YAML.
     writeFileSync(join(directory, 'prometheus.yml'), JSON.stringify(config))
     const options = [`--config.file=${directory}/prometheus.yml`, `--storage.tsdb.path=${directory}/data`]
     prometheus = spawn('prometheus', [...options, `--web.listen-address=127.0.0.1:${port}`], { stdio: 'ignore' })

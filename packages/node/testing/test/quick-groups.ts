@@ -2,14 +2,20 @@ import type { Client, ClientOptions } from '@millrace/client'
 import { createClientIn } from '@millrace/client/internal'
 import { PROCESS } from '../../../sdk/client/src/process-world.ts'
 
-/** A partition of an internal topic costs as much as any other, and the default is 50. With three, each of three nodes is a coordinator. */
+/**
+ * Three partitions per internal topic instead of the costly default of 50. That still makes each of three nodes a
+ * coordinator.
+ */
 export const FEW_PARTITIONS = {
   'offsets.topic.num.partitions': '3',
   'transaction.state.log.num.partitions': '3',
   'share.coordinator.state.topic.num.partitions': '3',
 }
 
-/** Group coordinators that act within a tenth of a second. Sessions keep their length, so that none expires on a busy machine. */
+/**
+ * Settings that make group coordinators act within 100 ms. Session timeouts are unchanged, so that sessions do not
+ * expire on a busy machine.
+ */
 export const QUICK_COORDINATORS = {
   ...FEW_PARTITIONS,
   'group.consumer.assignment.interval.ms': '0',
@@ -18,11 +24,12 @@ export const QUICK_COORDINATORS = {
 }
 
 /**
- * A client whose members of classic groups send a heartbeat every 100 ms instead of every 3 s, and so learn of a rebalance at once. The option for that
- * is a short session, which would expire on a busy machine.
+ * Creates a client whose classic group members heartbeat every 100 ms instead of every 3 s, so that they notice
+ * rebalances quickly. It patches the timers, because the only alternative is a short session, which would expire on a
+ * busy machine.
  */
 export function quickClient(options: ClientOptions): Client {
   const after: typeof PROCESS.after = (ms, run) => PROCESS.after(ms === 3_000 ? 100 : ms, run)
-  // The default connect timeout is 3 s too, and would be shortened.
+  // Set a connect timeout, because its default is also 3 s and the patched timers would shorten it.
   return createClientIn({ ...PROCESS, after }, { connectTimeoutMs: 60_000, ...options })
 }

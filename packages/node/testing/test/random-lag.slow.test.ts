@@ -12,7 +12,10 @@ const TOPIC_PARTITIONS = PARTITIONS.map((partition) => ({ topic: 't', partition 
 const GROUPS = ['a', 'b', 'c', 'd']
 const LONG_WAIT = { timeout: 60_000 }
 
-/** Writes committed and aborted transactions, and records without one. Returns the offsets of the records that a consumer gets, by partition. */
+/**
+ * Writes committed, aborted and non-transactional records. Returns the offsets that a consumer would receive, by
+ * partition.
+ */
 async function write({ client }: TestCluster, draw: Draw): Promise<readonly number[][]> {
   const [plain, transactional] = [client.producer(), client.producer({ transactionalId: 'writer' })]
   const some = () =>
@@ -39,7 +42,7 @@ async function write({ client }: TestCluster, draw: Draw): Promise<readonly numb
   return offsets
 }
 
-/** The values of a metric that any node has, by group and partition. */
+/** Collects a metric's values from all nodes, by group and partition. */
 async function metric({ http }: TestCluster, name: string): Promise<readonly (number | undefined)[][]> {
   const texts = await Promise.all(http.map(async (url) => (await fetch(`${url}/metrics`)).text()))
   const samples = texts.flatMap((text) => parseExposition(text)).filter((sample) => sample.name === name)
@@ -54,14 +57,14 @@ it.each(SEEDS)('for brokers and clients lag begins at the first record that a co
   const properties = { ...FEW_PARTITIONS, 'group.lag.interval.ms': '50' }
   await using cluster = await createTestCluster({ nodes: 2, http: true, properties })
   const { admin } = cluster.client
-  // Each coordinator leads some partitions, and has to ask for the others.
+  // Each coordinator leads some of the partitions, and must query the other broker for the rest.
   await admin.createTopic({ name: 't', assignments: [[1], [2], [1], [2]] })
   const draw = new Draw(new SeededRandom(String(seed)))
   const records = await write(cluster, draw)
   const ends = (await admin.partitionOffsets(TOPIC_PARTITIONS, 'latest')).map((end) => end ?? 0)
   const expected: number[][] = []
   for (const group of GROUPS) {
-    // Programs commit the offset after a record. The first group has read all.
+    // Commit the offset after a random record, as an application would. Group `a` has read everything.
     const after = (own: readonly number[]): number => (group === 'a' ? (own.at(-1) ?? -1) : draw.pick([-1, ...own])) + 1
     const offsets = TOPIC_PARTITIONS.map((topicPartition) => ({
       ...topicPartition,
@@ -75,7 +78,7 @@ it.each(SEEDS)('for brokers and clients lag begins at the first record that a co
   expect(await reported()).toEqual(expected)
   await expect.poll(() => metric(cluster, 'kafka_consumergroup_group_lag'), LONG_WAIT).toEqual(expected)
   expect((await metric(cluster, 'kafka_consumergroup_group_lag_seconds'))[0]).toEqual([0, 0, 0, 0])
-  // Now the records are only on disk.
+  // Restart the nodes, so that the records must be read from disk.
   for (const node of [1, 2]) cluster.kill(node)
   await Promise.all([1, 2].map((node) => cluster.start(node)))
   await expect.poll(() => metric(cluster, 'kafka_consumergroup_group_lag'), LONG_WAIT).toEqual(expected)

@@ -28,7 +28,7 @@ describe('a coordinator whose partition moves', () => {
       admin.groups.alterOffsets('readers', [{ topic: 't', partition: 0, offset }])
     const committed = async (): Promise<number | undefined> => (await admin.groups.offsets('readers'))[0]?.offset
     let offset = 0
-    // To each single broker, then to two of which the first already has it, then away from the second.
+    // Move the partition to each broker in turn, add a second replica, remove it, and finally replace all replicas.
     for (const replicas of [[1], [2], [3], [3, 1], [3], [1, 2]]) {
       await commit(++offset)
       const commits = (async () => {

@@ -3,7 +3,10 @@ import { Kafka, type KafkaConfig, logLevel } from 'kafkajs'
 
 const RETRY = { initialRetryTime: 50, maxRetryTime: 1_000, retries: 1_000 }
 
-/** kafkajs waits a second for a connection, and a consumer stops after five failures. Nothing is wrong then if the machine is busy. */
+/**
+ * Returns a kafkajs client that tolerates a busy machine. By default, kafkajs waits only a second for a connection, and
+ * a consumer stops after five failures.
+ */
 export function retryingKafka(
   { bootstrap, connection }: { readonly bootstrap: readonly string[]; readonly connection?: ConnectionOptions },
   more: Partial<KafkaConfig> = {},
@@ -24,5 +27,8 @@ function securityOf({ tls, sasl }: Partial<ConnectionOptions> = {}): Partial<Kaf
   return { ssl: tls as { ca: string }, sasl: { mechanism: 'plain', username, password: password as string } }
 }
 
-/** For a consumer that stays in its group while a busy machine keeps it from sending heartbeats. `disconnect` waits for its fetch, by default 5 s. */
+/**
+ * Consumer options that keep a member in its group when a busy machine delays its heartbeats. The fetch wait is short,
+ * because `disconnect` waits for it (5 s by default).
+ */
 export const LONG_SESSION = { sessionTimeout: 300_000, rebalanceTimeout: 300_000, maxWaitTimeInMs: 100, retry: RETRY }

@@ -5,14 +5,14 @@ import { dirname, join } from 'node:path'
 
 const require = createRequire(import.meta.url)
 
-/** The environment of somebody who starts a test runner: without that of the runner around this test, which asks for colours. */
+/** Returns the environment without the variables of the enclosing test runner, which would force colored output. */
 export function outerEnvironment(): NodeJS.ProcessEnv {
   const isOurs = (name: string): boolean => /^(VITEST|JEST|TEST$|NODE_ENV$|NODE_OPTIONS$|FORCE_COLOR$)/.test(name)
   const outer = Object.entries(process.env).filter(([name]) => !isOurs(name))
   return { ...Object.fromEntries(outer), NO_COLOR: '1' }
 }
 
-/** Runs a program of Node in a directory. Resolves when it ends by itself. */
+/** Runs a Node program in a directory. Resolves when it exits by itself. */
 export async function runProgram(
   directory: string,
   args: readonly string[],

@@ -4,15 +4,15 @@ import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
 import { programOf, runProgram } from './run-program.ts'
 
-/** Imports resolve in this directory, but the type check, the linter and the test runner do not look into it. */
+/** A scratch directory in which imports resolve, but which the type checker, linter and test runner ignore. */
 const CACHE = fileURLToPath(new URL('../.cache', import.meta.url))
 
-/** Node loads the packages itself, as it does when they are installed in node_modules. */
+/** A Vitest config that lets Node load the packages itself, as if they were installed in node_modules. */
 const CONFIG = String.raw`export default {
   test: { testTimeout: 120_000, hookTimeout: 120_000, server: { deps: { external: [/\/packages\/[^/]+\/[^/]+\/src\//] } } },
 }`
 
-/** The code blocks of a page that begin with the name of their file. */
+/** Returns a page's code blocks that begin with a file name. */
 async function filesOf(page: string): Promise<readonly { readonly name: string; readonly source: string }[]> {
   const text = await readFile(new URL(page, import.meta.url), 'utf8')
   return Array.from(text.matchAll(/^```ts\n\/\/ (\S+\.m?ts)\n(.*?)^```$/gms), ([, name = '', source = '']) => ({
@@ -25,7 +25,7 @@ async function runTests(files: Awaited<ReturnType<typeof filesOf>>): ReturnType<
   await mkdir(CACHE, { recursive: true })
   const directory = await mkdtemp(join(CACHE, 'snippets-'))
   try {
-    // Only the limits differ, because the machine may be busy.
+    // Change only the timeout in the examples, because the machine may be busy.
     for (const { name, source } of files)
       await writeFile(
         join(directory, name),

@@ -71,7 +71,7 @@ it('waits until a group is stable and has caught up', async () => {
     topics: { orders: { partitions: 2, records } },
     properties: QUICK_COORDINATORS,
   })
-  // The first request for a group creates the topic of the offsets, which may take longer than the timeout.
+  // Create the offsets topic first, since that may take longer than the timeout below.
   await cluster.client.admin.groups.offsets('billing')
   await expect(cluster.caughtUp('billing', { timeoutMs: 5_000 })).rejects.toThrow(
     'It has neither members with partitions nor committed offsets.',

@@ -20,11 +20,11 @@ import { QUICK_COORDINATORS } from './quick-groups.ts'
 const LONG_WAIT = { timeout: 60_000 }
 const topic = 'history'
 const ROUNDS = 12
-/** Four records and a marker. */
+/** The offsets that each round takes: four records and a transaction marker. */
 const ROUND_OFFSETS = 5
 const FIRST_MS = Date.now() - 3_600_000
 const NEWEST = { offset: 7, timestamp: Date.now() + 1_800_000 }
-/** The first offset of the second leader. */
+/** The first offset written by the second leader. */
 const HANDOVER = 3 * ROUND_OFFSETS
 const limits = overrideLimits({ remoteChunkBytes: 300_000, remoteChunkMemoryBytes: 700_000 })
 const committed: number[] = []
@@ -170,7 +170,7 @@ test('a share group gets the committed records, and its dead letters have their 
   const queue = client.queue({ group: 'jobs', topics: [topic] })
   const running = queue.run({ concurrency: 4 }, async ({ offset }) => {
     if (offsets.push(offset) === committed.length) all.resolve()
-    // By then its chunk is evicted.
+    // Fail this record last, when its chunk has been evicted from the cache.
     if (offset === 5) await all.promise.then(() => Promise.reject(new NonRetriableError('hopeless')))
   })
   const letters = await cluster.records('dlq.jobs', { count: 1 })
@@ -259,7 +259,7 @@ async function epochEnd(leaderEpoch: number) {
   return (await ask([OffsetForLeaderEpochApi, 4], { replicaId: -1, topics })).topics[0]?.partitions[0]
 }
 
-/** By default it waits for longer than a test may take. */
+/** Sends a Fetch request. Its default wait exceeds the test timeout, so a fetch that is never woken fails the test. */
 async function fetch(
   names: string[],
   fetchOffset: number,

@@ -39,7 +39,7 @@ it('a short request is served after a longer one when the clock was moved', asyn
   await cluster.advance('1h')
   await using producer = cluster.client.producer({ lingerMs: 0 })
   for (const value of ['x'.repeat(1_000), 'x']) await producer.send({ topic: 'orders', value })
-  // A request that gets no answer is repeated on another connection, after a timeout.
+  // A lost request would have been retried after a timeout, which would raise this count.
   expect(cluster.client.metrics().requests.find(({ api }) => api === 'Produce')?.count).toBe(2)
 })
 

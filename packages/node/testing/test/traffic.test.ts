@@ -6,7 +6,7 @@ import { parseExposition } from './exposition.ts'
 
 type Labels = Readonly<Record<string, string>>
 
-/** The traffic of all nodes together, by the end of the metric's name. */
+/** Returns a function that sums a `millrace_traffic_*` metric over all nodes. */
 async function trafficOf({ http }: TestCluster): Promise<(name: string, labels: Labels) => number | null> {
   const texts = await Promise.all(http.map(async (url) => (await fetch(`${url}/metrics`)).text()))
   const samples = texts.flatMap(parseExposition)
@@ -76,7 +76,7 @@ test('a fetch that waits for records is not slow, and a quota shows in the time 
   })
   const traffic = await trafficOf(cluster)
   const [sum, count] = ['sum', 'count'].map((end) => traffic(`client_request_seconds_${end}`, labels) as number)
-  // Each of them waits for half a second.
+  // Each fetch waits half a second for records, which must not count as latency.
   expect((sum as number) / (count as number)).toBeLessThan(0.25)
   await cluster.client.admin.quotas.alter([{ entity: { clientId: 'shop' }, quotas: { producer_byte_rate: 1 } }])
   const shop = clientOf(cluster, 'shop')

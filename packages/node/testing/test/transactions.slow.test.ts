@@ -1,4 +1,4 @@
-// Transactions while nodes die.
+// Tests transactions while nodes are killed.
 import { expect, test } from 'vitest'
 import { createTestCluster, type TestCluster } from '../src/index.ts'
 import { retryingKafka } from './retrying-kafka.ts'
@@ -22,7 +22,7 @@ test('transactions are complete or invisible, whoever of their brokers dies', as
   await producer.connect()
   const acknowledged: string[] = []
   for (let number = 0; number < 30; number++) {
-    // Nodes 1, 2 and 3 in turn.
+    // Every tenth transaction kills a node: 1, 2, then 3.
     const victim = number % 10 === 0 ? number / 10 + 1 : 0
     const transaction = await producer.transaction()
     const messages = [{ value: `${number}` }]

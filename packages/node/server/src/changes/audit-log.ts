@@ -21,7 +21,7 @@ const DELIVERY_TIMEOUT_MS = 10_000
 /** The grace period for writing pending changes at shutdown. */
 const SHUTDOWN_GRACE_US = 1_000_000
 const SEGMENT_BYTES = 100 * 1024 * 1024
-/** Node clients use it for internal topics, as Kafka's own tools do. */
+/** The client ID that the node uses to write to internal topics, as Kafka's own tools do. */
 const CLIENT_ID = '__admin_client'
 
 export interface AuditLogDeps {
@@ -60,7 +60,7 @@ export class AuditLog {
     })
   }
 
-  /** Null if the settings of the node disable it. */
+  /** Creates the audit log, or returns null if the node's settings disable it. */
   static of(deps: AuditLogDeps): AuditLog | null {
     const isOn = brokerConfigValue(deps.broker.config.properties, 'changes.topic.enable')
     return isOn?.trim().toLowerCase() === 'true' ? new AuditLog(deps) : null
@@ -87,7 +87,7 @@ export class AuditLog {
       this.failures++
       await this.pause(this.retryUs)
     }
-    // At once, because the next change may come before anybody learns that this promise is resolved.
+    // Reset this synchronously, because the next change may arrive before the promise's callbacks run.
     this.writing = null
   }
 
@@ -102,7 +102,7 @@ export class AuditLog {
       this.reportDropped()
       return true
     }
-    // A new topic has no leader for a moment, like one whose leader has stopped.
+    // The first few failures are not logged, because a topic briefly has no leader after its creation or a failover.
     if (this.failures >= USUAL_FAILURES)
       this.log.warn('failed', { topic: CHANGES_TOPIC, error }, 'cannot write the audit log; retrying')
     // Without a client nothing was sent, so no record was rejected.
@@ -127,7 +127,7 @@ export class AuditLog {
     return this.client.producer({ deliveryTimeoutMs: DELIVERY_TIMEOUT_MS, requestTimeoutMs: REQUEST_TIMEOUT_MS })
   }
 
-  /** Queues these changes, as far as there is space. A stopped node writes none of them. */
+  /** Sets the queue to these changes, dropping the oldest if they do not fit. A stopped node drops all of them. */
   private enqueue(changes: readonly WrittenChange[]): void {
     const surplus = this.isStopped ? changes.length : countOverflow(changes)
     this.waiting = changes.slice(surplus)
@@ -135,7 +135,10 @@ export class AuditLog {
     if (this.isStopped) this.reportDropped()
   }
 
-  /** A new topic appears within milliseconds. When it takes longer, the cluster has a problem, and need not be asked as often. */
+  /**
+   * The retry delay. It starts short, because a new topic appears within milliseconds, and grows if the cluster has a
+   * problem.
+   */
   private get retryUs(): number {
     return exponentialBackoff({ first: 20_000, max: RETRY_US }, this.failures)
   }
@@ -153,7 +156,7 @@ export class AuditLog {
     )
   }
 
-  /** The previous log lines were rate-limited; this one has the total. */
+  /** Logs the total number of dropped changes, since the earlier warnings were rate-limited. */
   private reportDropped(): void {
     this.failures = 0
     if (this.dropped.count === 0) return
@@ -171,7 +174,7 @@ export class AuditLog {
 
 interface Dropped {
   count: number
-  /** The times of the first and the last one. */
+  /** `from` and `to` are the times of the first and last dropped change. */
   from: string | null
   to: string | null
 }

@@ -5,14 +5,20 @@ import { type BalancerChange, balancerAuditEntries } from '@millrace/metadata'
 
 const CHECK_INTERVAL_US = 500_000
 
-/** Passes the balancer's notes in the metadata to the audit log, if they name this process as their writer. */
+/**
+ * Copies the balancer's notes from the metadata to the audit log. Handles only the notes that designate this process as
+ * their writer.
+ */
 export class BalancerChanges {
   private readonly broker: BrokerContext
   private readonly changed: (record: ChangeRecord) => void
   private seen = 0
   private readonly timer: Timer
 
-  /** The image must include the registration of this process, or the notes of its predecessor would be written again. */
+  /**
+   * The metadata image must already include this process's registration. Otherwise the previous process's notes would
+   * be logged again.
+   */
   constructor(broker: BrokerContext, changed: (record: ChangeRecord) => void) {
     this.broker = broker
     this.changed = changed

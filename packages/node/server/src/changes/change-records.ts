@@ -1,8 +1,8 @@
 import type { Change, ChangeRecord } from '@millrace/kafka-api'
 
-/** A record with more partitions could be larger than a batch may be. */
+/** The maximum number of partitions in one audit record, which keeps it within the batch size limit. */
 const MAX_PARTS = 1_000
-/** As many as a request can name. */
+/** The maximum number of changes that may wait to be written. */
 const MAX_WAITING = 20_000
 /** A size limit in addition to the count, so that large changes cannot exhaust the memory of a node. */
 const MAX_CHARACTERS = 64 * 1024 * 1024
@@ -15,7 +15,7 @@ export interface WrittenChange extends Pick<ChangeRecord, 'time' | 'user'> {
   readonly value: string
 }
 
-/** What is written for one request: a record for each change, and several for a change of many partitions. */
+/** Returns the audit records for one request: one per change, or several if the change affects many partitions. */
 export function toAuditRecords(record: ChangeRecord): readonly WrittenChange[] {
   const { time, user } = record
   return record.changes.flatMap(splitChange).map((change) => {
@@ -34,7 +34,7 @@ function splitChange(change: Change): readonly Change[] {
   }))
 }
 
-/** How many of these changes, the oldest ones, are too many to be kept in memory. */
+/** Returns how many of the oldest changes must be dropped to stay within the memory limits. */
 export function countOverflow(waiting: readonly WrittenChange[]): number {
   let characters = 0
   const newest = waiting.findLastIndex(({ value }, at) => {

@@ -11,7 +11,10 @@ import {
 
 type HostWorld = Pick<World, 'clock' | 'timers' | 'random' | 'compute' | 'log'>
 
-/** The environment of an embedded client: it has the clock and the timers of the node, and reaches the brokers by `streams`. */
+/**
+ * The environment of an embedded client. It uses the node's clock and timers, and connects to brokers through
+ * `streams`.
+ */
 export class NodeClientWorld implements ClientWorld {
   readonly principal: string | undefined
   private readonly world: HostWorld
@@ -75,7 +78,7 @@ export class NodeClientWorld implements ClientWorld {
   }
 }
 
-/** A node closes its clients itself, so their timers never keep it running. */
+/** A timer of an embedded client. It cannot keep a stopping node alive, because the node closes its clients. */
 class NodeTimer implements ClientTimer {
   private readonly timer: Timer
 

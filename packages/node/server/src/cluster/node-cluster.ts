@@ -12,7 +12,7 @@ export interface NodeClusterDeps {
   readonly broker: Broker
   /** The security settings of this node's HTTP servers. */
   readonly protection: HttpProtection
-  /** The same with its keystores loaded and authentication prepared. */
+  /** The runtime form of `protection`, with its keystores loaded and authentication set up. */
   readonly security: ListenerSecurity
 }
 
@@ -41,7 +41,10 @@ export class NodeCluster {
     return this.clientOver(this.broker.nodeStreams, options)
   }
 
-  /** A client with the permissions and quotas of a user, whom the audit logs of all nodes name. Nodes of older releases reject its connections. */
+  /**
+   * Returns a client with a user's permissions and quotas. All nodes audit its changes under that user's name. Nodes of
+   * older releases reject its connections.
+   */
   clientAs({ principal, host }: Caller, options: Partial<ClientOptions> = {}): Client {
     const name = principal === ANONYMOUS ? null : principal.name
     return this.clientOver(
@@ -52,8 +55,8 @@ export class NodeCluster {
   }
 
   /**
-   * Reads a path of another node's HTTP endpoint, or of this one's, such as `/metrics`. The other node needs no `http.listener`. Rejects with a `NodeResponseError`
-   * if it returns an error, and with `UNREACHABLE` if it does not respond.
+   * Fetches a path, such as `/metrics`, from any node's HTTP endpoint. That node needs no `http.listener`. Rejects with
+   * a `NodeResponseError` on an error status, and with `UNREACHABLE` if there is no response.
    */
   async get(node: number, path: string): Promise<string> {
     const { nodeStreams } = this.broker

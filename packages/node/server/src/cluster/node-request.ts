@@ -5,7 +5,7 @@ import type { NodeConnector } from '@millrace/broker'
 import { request as send } from '../http/builtin.ts'
 import { StreamSocket } from '../http/stream-socket.ts'
 
-/** Nodes respond within milliseconds, unless their event loop is blocked. */
+/** The request timeout. Nodes respond within milliseconds, unless their event loop is blocked. */
 const TIMEOUT_MS = 8_000
 /** The status that a node returns when it is overloaded or not ready. */
 const RETRIABLE: ReadonlySet<number> = new Set([429, 503])
@@ -25,8 +25,8 @@ export class NodeResponseError extends MillraceError {
 }
 
 /**
- * Reads a path of a node's HTTP endpoint at its address for other nodes. Rejects with a `NodeResponseError` unless the
- * status is 200, and with `UNREACHABLE` if the node does not respond.
+ * Fetches a path from a node's HTTP endpoint through its inter-node listener. Rejects with a `NodeResponseError` unless
+ * the status is 200, and with `UNREACHABLE` if the node does not respond.
  */
 export async function readFromNode(
   streams: NodeConnector,
@@ -48,7 +48,7 @@ async function readFrom(streams: NodeConnector, to: Address, path: string): Prom
   try {
     return await new Promise<string>((resolve, reject) => {
       const signal = AbortSignal.timeout(TIMEOUT_MS)
-      // The connection stays open until the response is complete.
+      // Keep the connection open until the response is complete.
       const headers = { connection: 'keep-alive' }
       const request = send({ path, headers, signal, createConnection: () => socket }, (response) => {
         const { statusCode: status = 0 } = response
@@ -64,9 +64,9 @@ async function readFrom(streams: NodeConnector, to: Address, path: string): Prom
   }
 }
 
-/** Resolves once the other node has accepted the connection, and with null if it refuses or does not respond in time. */
+/** Resolves with a socket once the other node accepts the connection, or with null on refusal or timeout. */
 export async function tryConnect(streams: NodeConnector, to: Address, timeoutMs: number): Promise<StreamSocket | null> {
-  // Whoever uses the socket gets its later errors.
+  // Ignore errors here. The code that uses the socket adds its own handler.
   const socket = connect(streams, to).on('error', () => {})
   try {
     await once(socket, 'connect', { signal: AbortSignal.timeout(timeoutMs) })

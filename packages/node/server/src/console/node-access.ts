@@ -6,7 +6,7 @@ import type { AuthenticationProblem } from '../http/access.ts'
 import type { OwnSchemas } from './own-schemas.ts'
 
 const CLIENT = { clientId: 'console', retryTimeoutMs: 5_000 }
-/** All anonymous users see the same, so host-specific ACLs do not apply. */
+/** The caller for all anonymous users. They share one view, so host-specific ACLs do not apply. */
 const ANYBODY: Caller = { principal: ANONYMOUS, host: '0.0.0.0' }
 
 const REFUSALS: Readonly<Record<AuthenticationProblem, string>> = {
@@ -15,7 +15,10 @@ const REFUSALS: Readonly<Record<AuthenticationProblem, string>> = {
   'too many failures': 'Too many failed authentication attempts from this address. Try again in a second.',
 }
 
-/** The cluster access of a node's console. Users authenticate as on the Kafka listener; if it has no authentication, the console is open. */
+/**
+ * Gives a node's console access to the cluster. Users authenticate as on the Kafka listener. If that listener has no
+ * authentication, neither does the console.
+ */
 export function clusterFor(cluster: ServiceCluster, own: OwnSchemas): ConsoleCluster {
   const authenticator = createAccess(cluster, own)
   const schemas = own.as(ANYBODY)

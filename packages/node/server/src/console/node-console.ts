@@ -8,9 +8,9 @@ import type { RunningService, ServiceContext } from '../services/service.ts'
 import { clusterFor } from './node-access.ts'
 import { openSchemas } from './own-schemas.ts'
 
-/** A browser has up to six connections. */
+/** The console's HTTP limits. Each browser opens up to six connections. */
 const LIMITS: HttpLimits = { connections: 600, answers: 100 }
-/** After this time a browser whose session is on an unreachable node starts a new one. */
+/** How long to wait for the node that holds a browser's session, before the browser starts a new session. */
 const PEER_TIMEOUT_MS = 3_000
 
 /**

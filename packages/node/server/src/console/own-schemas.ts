@@ -17,7 +17,7 @@ import { LazyLog } from '../registry/lazy-log.ts'
 
 const TOPIC = '_schemas'
 const HOST = '127.0.0.1'
-/** Shorter than the time that a person waits for a page. */
+/** The registry timeouts, shorter than a user is willing to wait for a page. */
 const TIMES = { timeoutMs: 5_000, openTimeoutMs: 0 }
 
 export interface OwnSchemas {
@@ -27,8 +27,8 @@ export interface OwnSchemas {
 }
 
 /**
- * Starts a schema registry for the console of this node alone, so that the console needs neither a registry URL nor credentials. It reads its topic when a
- * page first needs a schema.
+ * Starts a private schema registry for this node's console, which then needs no registry URL or credentials. The
+ * registry reads its topic when a page first needs a schema.
  */
 export async function openSchemas(
   { world: { log }, node }: ServiceContext,
@@ -60,7 +60,7 @@ export async function openSchemas(
   }
 }
 
-/** Creates no topic: where there is none, there are no schemas. */
+/** A registry log that never creates the schemas topic. A missing topic means that there are no schemas. */
 class ReadOnlyLog extends LazyLog {
   private readonly hasTopic: () => Promise<boolean>
 
@@ -74,7 +74,10 @@ class ReadOnlyLog extends LazyLog {
   }
 }
 
-/** Tokens that name a user whom the console has authenticated. Other processes on this machine reach the port too, but cannot sign one. */
+/**
+ * Issues signed tokens that identify console users to the private registry. Other local processes can reach its port,
+ * but cannot forge a token.
+ */
 class CallerTokens {
   private readonly key = randomBytes(32)
 
@@ -83,7 +86,7 @@ class CallerTokens {
     return this.sign(Buffer.from(JSON.stringify([name, host])).toString('base64url'))
   }
 
-  /** Null if the token was not issued here. */
+  /** Returns the token's caller, or null if this object did not issue the token. */
   verify(token: string): Caller | null {
     const [payload = ''] = token.split('.')
     const [given, expected] = [Buffer.from(token), Buffer.from(this.sign(payload))]

@@ -49,7 +49,7 @@ export class CpuProfiler {
   private finish(session: Session): void {
     this.session = null
     this.finished = session.post('Profiler.stop').then(({ profile }) => profile)
-    // The client that fetches the profile gets the error.
+    // An error is ignored here, because the client that fetches the profile receives it.
     void this.finished.catch(() => {}).then(() => session.disconnect())
     this.timer = this.timers.after(KEPT_US, () => this.stop())
   }

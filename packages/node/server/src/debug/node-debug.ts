@@ -13,7 +13,7 @@ import { CpuProfiler } from './cpu-profiler.ts'
 import type { NodeLog } from './node-log.ts'
 import { shareableSettings } from './shareable-settings.ts'
 
-/** Only other nodes can request this path. The rest of it is the relayed request, as JSON in Base64. */
+/** The path prefix for relayed requests, available only to other nodes. The request follows as Base64-encoded JSON. */
 const RELAY_PATH = '/debug/'
 const MAX_PROFILE_MS = 60_000
 const MAX_REQUEST_LOG_MS = 3_600_000
@@ -59,7 +59,10 @@ export class NodeDebug implements Debug {
     }
   }
 
-  /** Serves an HTTP request of another node, which is either a relayed request or one for the usual endpoint. */
+  /**
+   * Serves an HTTP request from another node: either a relayed debug request or an ordinary request to the HTTP
+   * endpoint.
+   */
   async serveNode(path: string): Promise<HttpResponse> {
     if (!path.startsWith(RELAY_PATH)) return this.deps.readOwn(path)
     const request = JSON.parse(Buffer.from(path.slice(RELAY_PATH.length), 'base64url').toString()) as DebugNodeRequest
@@ -130,7 +133,7 @@ export class NodeDebug implements Debug {
     }
   }
 
-  /** The messages of the reasons are left out, because they can quote any error. */
+  /** Returns the node's readiness without the message texts, which could quote errors with sensitive data. */
   private async readiness(): Promise<object> {
     const { ready, reasons, warnings } = JSON.parse(await this.readText('/readyz')) as Readiness
     return { ready, reasons: reasons.map(({ reason }) => reason), warnings: warnings.map(({ reason }) => reason) }

@@ -5,17 +5,20 @@ import { shareableFields, withoutUrls } from './shareable-fields.ts'
 
 type LineLevel = Exclude<LogLevel, 'off'>
 
-/** The characters of log lines that a node keeps. Debug lines have their own limit, so they evict no warnings. */
+/**
+ * How many characters of recent log lines a node keeps. Debug lines have a separate limit, so that they cannot evict
+ * warnings.
+ */
 const KEPT_CHARACTERS = { debug: 256 * 1024, others: 512 * 1024 }
 
 export interface NodeLogDeps {
-  /** Receives the lines that pass the levels. It should have no level of its own. */
+  /** The logger that receives the lines after level filtering. It should not filter them again. */
   readonly output: Logger
   readonly clock: Pick<Clock, 'wallMs'>
   readonly config: Pick<NodeConfig, 'nodeId' | 'properties'>
 }
 
-/** Owns the log levels of a node, and keeps the shareable part of its recent lines for debug bundles. */
+/** Manages a node's log levels, and keeps a redacted copy of recent lines for debug bundles. */
 export class NodeLog {
   private readonly deps: NodeLogDeps
   private readonly configured: LogLevel
@@ -33,7 +36,7 @@ export class NodeLog {
     return this.levels.get(name) ?? this.levels.get('root') ?? this.configured
   }
 
-  /** With null, `root` returns to `log.level`, and any other logger to the level of `root`. */
+  /** Sets a logger's level. Null resets `root` to `log.level`, and makes any other logger inherit from `root`. */
   setLevel(name: LoggerName, level: LogLevel | null): void {
     const from = this.level(name)
     if (level === null) this.levels.delete(name)
@@ -52,7 +55,7 @@ export class NodeLog {
     return this.createLogger(null, this.deps.output.child({ node: this.deps.config.nodeId }), {})
   }
 
-  /** Returns the kept lines as JSON. They include those of level `info` and above that were not written. */
+  /** Returns the recent lines as JSON. Lines at `info` and above are included even if the log level suppressed them. */
   recent(): { readonly lines: readonly string[]; readonly debugLines: readonly string[]; readonly dropped: number } {
     const { otherLines, debugLines } = this
     return { lines: otherLines.all(), debugLines: debugLines.all(), dropped: otherLines.dropped + debugLines.dropped }

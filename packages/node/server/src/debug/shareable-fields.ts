@@ -7,7 +7,7 @@ const MAX_CHARACTERS = 500
 const MAX_ITEMS = 20
 const MAX_DEPTH = 2
 
-/** These fields have names, IDs, addresses, paths or states. */
+/** Fields that are safe to share, because they hold only names, IDs, addresses, paths or states. */
 const NAME_FIELDS: ReadonlySet<string> = new Set(
   `addresses advertised api clientId clusterId code commit directory directoryId file from group groups host incarnation
   keys kind listener listeners logger mechanism operation path phase principal remote request resource role services
@@ -15,14 +15,17 @@ const NAME_FIELDS: ReadonlySet<string> = new Set(
 )
 
 /**
- * The broker and the controller write these fields themselves. In other loggers they can quote a token, a schema, a
- * record, or a password that was typed as a user name.
+ * Fields that are safe to share only from the broker and controller loggers. In other loggers, they can quote a token,
+ * a schema, a record, or a password that was typed as a user name.
  */
 const ROLE_FIELDS: ReadonlySet<string> = new Set(['detail', 'problem', 'reason', 'user', 'why'])
 const ERROR_FIELDS: ReadonlySet<string> = new Set(['error', 'errors'])
 const ERROR_CODE = /^[A-Z][A-Z_]*$/
 
-/** Returns the numbers, the booleans and the listed texts of a line. Any other value is replaced by a marker. */
+/**
+ * Redacts a log line's fields. Numbers, booleans and allowlisted strings are kept, and any other value is replaced with
+ * a marker.
+ */
 export function shareableFields(fields: LogFields, logger: LoggerName | null): LogFields {
   const isListed = (name: string, text: string): boolean =>
     NAME_FIELDS.has(name) ||
@@ -39,7 +42,7 @@ export function shareableFields(fields: LogFields, logger: LoggerName | null): L
   return Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, select(name, value, 0)]))
 }
 
-/** A message can quote the URL of a setting, which can have credentials in several of its parts. */
+/** Redacts the URLs in a message, because several parts of a URL can hold credentials. */
 export function withoutUrls(text: string): string {
   return text.replaceAll(/https?:\/\/\S+/gi, LEFT_OUT)
 }

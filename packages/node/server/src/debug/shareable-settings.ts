@@ -3,7 +3,9 @@ import { BROKER_KEYS, type ConfigType, type Properties, withoutListener } from '
 
 const PLAIN_TYPES: ReadonlySet<ConfigType> = new Set(['boolean', 'short', 'int', 'long', 'double'])
 
-/** URLs are absent, because they can have credentials in several of their parts. */
+/**
+ * The string settings that are safe to share. URLs are excluded, because several parts of a URL can hold credentials.
+ */
 const TEXT_SETTINGS: ReadonlySet<string> = new Set(
   `advertised.listeners authorizer.class.name auto.balance.excluded.topics broker.rack cluster.name compression.type
   console.listener controller.listener.names controller.quorum.bootstrap.servers controller.quorum.voters
@@ -16,7 +18,10 @@ const TEXT_SETTINGS: ReadonlySet<string> = new Set(
   ssl.truststore.type super.users`.split(/\s+/),
 )
 
-/** Returns the settings sorted by name. The value is null unless it is a number, a boolean or a listed text. */
+/**
+ * Returns the settings sorted by name. Values are redacted to null, except for numbers, booleans and allowlisted
+ * strings.
+ */
 export function shareableSettings(properties: Properties): Readonly<Record<string, string | null>> {
   const sorted = [...properties].sort(([a], [b]) => (a < b ? -1 : 1))
   return Object.fromEntries(sorted.map(([name, value]) => [name, isShareable(name, value) ? value : null]))

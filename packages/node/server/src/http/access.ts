@@ -29,13 +29,16 @@ export interface HttpCaller {
 
 /** The security settings of the HTTP endpoint. */
 export interface HttpProtection extends ListenerProtection {
-  /** Not asked for in the handshake, because probes must be able to connect. */
+  /**
+   * Whether requests need a client certificate. The TLS handshake does not enforce this, because probes must be able to
+   * connect.
+   */
   readonly needsCertificate: boolean
 }
 
 /**
- * The protection of the HTTP endpoint: that of the first client listener that is not PLAINTEXT. A node that is only a controller asks for a certificate
- * if nodes connect to each other with TLS.
+ * Returns the HTTP endpoint's security settings, taken from the first client listener that is not PLAINTEXT. A
+ * controller-only node requires a client certificate if inter-node connections use TLS.
  */
 export function httpProtection({ security, listeners }: Pick<NodeConfig, 'security' | 'listeners'>): HttpProtection {
   const { peers } = security
@@ -102,7 +105,7 @@ export class HttpAuthenticator {
   }
 }
 
-/** Authorizes access to the HTTP endpoint for anyone who could see the same on the Kafka listener with the same credentials. */
+/** Authorizes HTTP requests. A caller may read what the same credentials could read through the Kafka listener. */
 export class HttpAccess {
   private readonly httpAuthenticator: HttpAuthenticator
   private readonly authorizer: Authorizer | null
@@ -169,7 +172,7 @@ const REFUSALS: Readonly<Record<AuthenticationProblem, HttpResponse>> = {
     'CERTIFICATE_REQUIRED',
     'This endpoint needs a client certificate, as the Kafka listener does.',
   ),
-  // Each check of a password takes one of the few threads that also read and write the disks.
+  // Failed logins are limited because each password check occupies one of the few threads that also do disk I/O.
   'too many failures': {
     ...problem(
       429,

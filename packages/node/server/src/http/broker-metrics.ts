@@ -183,13 +183,12 @@ function counter(of: keyof BrokerCounters, name: string, help: string, scale = 1
 
 export const STATUSES: readonly PartitionLag['status'][] = ['OK', 'WARN', 'REWIND', 'STALL', 'STOP']
 
-/** After this many samples the event loop can handle other events. */
+/** How many samples are added before yielding to the event loop. */
 const SAMPLES_PER_TURN = 2_000
 
 /**
- * Adds the metrics of a broker. They cover the groups that it coordinates and the
- * partitions that it leads, so each is reported by one broker only.
- * `invalidBatches` were rejected before they reached a replica.
+ * Adds a broker's metrics. They cover only the groups that it coordinates and the partitions that it leads, so nothing
+ * is reported twice. `invalidBatches` counts the batches rejected before they reached a replica.
  */
 export async function addBrokerMetrics(into: Exposition, broker: Broker, invalidBatches: number): Promise<void> {
   const cluster = broker.context.image.clusterId ?? ''
@@ -227,7 +226,7 @@ export async function addBrokerMetrics(into: Exposition, broker: Broker, invalid
 
 const OPEN_STATES = ['Ongoing', 'PrepareCommit', 'PrepareAbort'] as const
 
-/** Adds nothing while the transactions are being loaded. */
+/** Adds the transaction metrics, unless the coordinator is still loading. */
 function addTransactions(into: Exposition, broker: Broker, nowMs: number): void {
   const all = broker.context.transactions.list()
   if (typeof all === 'number') return

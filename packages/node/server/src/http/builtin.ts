@@ -1,2 +1,3 @@
-// An `import` of `node:http` reads all its exports, and `WebSocket` then loads undici: a tenth of the CPU time that a node needs to start.
+// Avoid importing `node:http`. An import evaluates all its exports, and `WebSocket` loads undici, which costs a tenth
+// of a node's startup CPU time.
 export const { createServer, request } = process.getBuiltinModule('node:http')

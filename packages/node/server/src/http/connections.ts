@@ -2,18 +2,21 @@ import type { Timer, World } from '@millrace/base'
 import type { StreamSocket } from './stream-socket.ts'
 
 export interface HttpLimits {
-  /** At this limit a new connection evicts the one that has been idle longest, or else the one that has waited longest for a response. */
+  /**
+   * The maximum number of connections. At the limit, a new connection evicts the longest-idle one or, if none is idle,
+   * the one that has waited longest for a response.
+   */
   readonly connections: number
   /** The maximum number of concurrent requests, excluding probes. It ensures that some connection can always be evicted. */
   readonly answers: number
 }
 
-/** How long a connection may take for the next complete request, and a client to read a response. */
+/** How long a client has to send its next complete request, or to read a response. */
 const TIMEOUT_US = 30_000_000
 
 interface Connection {
   timer: Timer
-  /** Requests without a complete response, and those of them that are counted. */
+  /** `requests` is the number of requests in progress, and `counted` is how many of them count toward the limit. */
   requests: number
   counted: number
 }
@@ -22,7 +25,7 @@ interface Connection {
 export class HttpConnections {
   private readonly world: Pick<World, 'timers'>
   private readonly limits: HttpLimits
-  /** Those that have waited longest come first. */
+  /** The open connections, longest waiting first. */
   private readonly open = new Map<StreamSocket, Connection>()
   private answers = 0
 
@@ -38,7 +41,10 @@ export class HttpConnections {
     socket.on('close', () => this.remove(socket))
   }
 
-  /** A request has arrived. Returns false if it cannot be handled now, else `endRequest` must follow. */
+  /**
+   * Registers a new request. Returns false if the server is too busy. Otherwise the caller must call `endRequest`
+   * later.
+   */
   begin(socket: StreamSocket, isProbe: boolean): boolean {
     if (!isProbe && this.answers >= this.limits.answers) return false
     const connection = this.open.get(socket)
@@ -50,7 +56,7 @@ export class HttpConnections {
     return true
   }
 
-  /** The response is complete, or the connection is closed. */
+  /** Ends a request, once its response is complete or its connection has closed. */
   endRequest(socket: StreamSocket, isProbe: boolean): void {
     const connection = this.open.get(socket)
     if (connection === undefined) return

@@ -56,7 +56,7 @@ export function addControllerMetrics(into: Exposition, { active, status, image }
   into.add(METRICS.commitIndex, [cluster], status.commitIndex)
   into.add(METRICS.diskStalled, [cluster], status.diskStalled ? 1 : 0)
   if (!active) return
-  // The active controller itself is a voter, whose time is the present.
+  // The active controller is itself a voter, so the latest fetch time is the current time.
   const nowMs = Math.max(...status.voters.map(({ lastFetchMs }) => lastFetchMs))
   const offline = status.voters.filter(({ lastFetchMs }) => nowMs - lastFetchMs > OFFLINE_AFTER_MS).length
   into.add(METRICS.voters, [cluster, 'online'], status.voters.length - offline)

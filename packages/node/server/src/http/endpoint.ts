@@ -14,7 +14,7 @@ import type { StreamSocket } from './stream-socket.ts'
 const MAX_HEADER_BYTES = 16 * 1024
 const LIMITS: HttpLimits = { connections: 64, answers: 32 }
 
-/** Handles a GET request for any path. The caller is null if it may read everything. */
+/** Handles a GET request for any path. A null `caller` has unrestricted access. */
 type Read = (path: string, caller: HttpCaller | null) => Promise<HttpResponse>
 
 /** Creates an endpoint with the TLS settings of a node, without starting it. `read` authorizes the requests. */
@@ -37,7 +37,7 @@ export class HttpEndpoint {
     this.world = world
     this.read = read
     this.connections = new HttpConnections(world, LIMITS)
-    // The timeouts of Node apply only to servers that listen themselves.
+    // Node's built-in timeouts do not apply here, because this server never calls `listen`.
     const server = createServer({ maxHeaderSize: MAX_HEADER_BYTES, keepAliveTimeout: 0 }, (request, response) => {
       this.respond(request, response).catch((error: unknown) => this.failed(request, response, error))
     })

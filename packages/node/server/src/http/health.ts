@@ -2,7 +2,7 @@ import type { BrokerStatus } from '@millrace/broker'
 import type { Controller } from '@millrace/controller'
 import { type BrokerImage, type ClusterImage, isOffline, type PartitionImage } from '@millrace/metadata'
 
-/** Why a node is not ready, or what does not work on a node that is. */
+/** A reason why a node is not ready, or a warning about a node that is ready. */
 export interface HealthReason {
   readonly reason:
     | 'opening-logs'
@@ -29,7 +29,7 @@ export interface Readiness {
   readonly ready: boolean
   /** Why the node is not ready; empty if it is. */
   readonly reasons: readonly HealthReason[]
-  /** Problems that another node, or a restart, would not solve. */
+  /** Problems that leave the node ready, because using another node or restarting would not solve them. */
   readonly warnings: readonly HealthReason[]
 }
 
@@ -57,7 +57,7 @@ const METADATA_DISK: HealthReason = {
     'The disk of the metadata log does not respond in time, or is full, so this node is the active controller only if no other one can be. Check the disk and its mount.',
 }
 
-/** What is wrong with the controller role of a node. The other voters do its work, so the node stays ready. */
+/** Returns warnings about a node's controller role. The node stays ready, because the other voters can do the work. */
 export function controllerWarnings({ diskStalled }: Controller['status']): readonly HealthReason[] {
   return diskStalled ? [METADATA_DISK] : []
 }
@@ -68,10 +68,14 @@ const COPYING_METADATA: HealthReason = {
 }
 
 /**
- * Decides whether a node is ready. After each start a node is ready only when its replicas are in sync, so that an upgrade that waits for it
- * never takes away a second replica. Later a slow replica does not matter. Neither does an election of a controller: all nodes would be
- * taken out of service at once, although their partitions can be written and read. For the same reason full disks matter only while another machine
- * has space: clients must reach some node to lower retention.
+ * Decides whether a node is ready.
+ *
+ * - After startup, a node is not ready until its replicas are in sync, so that a rolling upgrade never takes down a
+ *   second replica. Replicas that fall behind later do not affect readiness.
+ * - A controller election does not affect readiness. It would take all nodes out of service while their partitions
+ *   still work.
+ * - Full disks make a node unready only while another machine has space, because clients must reach some node to lower
+ *   retention.
  */
 export class Health {
   private readonly nodeId: number
@@ -106,7 +110,9 @@ export class Health {
     return { ready: reasons.length === 0, reasons, warnings }
   }
 
-  /** The readiness of a node that is only a controller: since its start it has followed, or been, the active controller. */
+  /**
+   * Returns the readiness of a controller-only node. It stays ready once it has followed or been the active controller.
+   */
   controllerReadiness({ leader }: Controller['status'], { clusterId }: ClusterImage): Readiness {
     const problem = leader === null ? NO_CONTROLLER : clusterId === null ? COPYING_METADATA : null
     this.hasJoinedQuorum ||= problem === null
@@ -132,7 +138,8 @@ export class Health {
     let withoutSpace = 0
     for (const partition of image.partitionsOf(this.nodeId)) {
       const { leader, isr, addingReplicas, replicas, directories } = partition
-      // Without a leader there is nothing to copy, and a replica that is being added replaces one that still exists.
+      // Do not wait for a leaderless partition, which has nothing to copy, or for a replica being added, whose
+      // predecessor still exists.
       if (leader === -1 || isr.includes(this.nodeId) || addingReplicas.includes(this.nodeId)) continue
       const directory = directories[replicas.indexOf(this.nodeId)]
       if (broker !== undefined && directory !== undefined && isOffline(broker, directory)) onOfflineDisks++
@@ -146,15 +153,18 @@ export class Health {
 }
 
 interface MissingReplicas {
-  /** Those that are catching up. */
+  /** The number of replicas that are catching up. */
   readonly copied: number
-  /** Those that wait until their disk is repaired or given up. */
+  /** The number of replicas that are waiting for an offline disk to be repaired or abandoned. */
   readonly onOfflineDisks: number
 }
 
 const NONE_MISSING: MissingReplicas = { copied: 0, onOfflineDisks: 0 }
 
-/** The nodes of `--nodes` have one rack and one host. They share their disks, and are ready only together. */
+/**
+ * Identifies a broker's machine by rack and host. Nodes started together with `--nodes` share their disks, and are
+ * ready only as a group.
+ */
 function machineKey({ rack, endpoints }: BrokerImage): string | null {
   return typeof rack === 'string' ? `${rack} ${endpoints[0]?.host}` : null
 }

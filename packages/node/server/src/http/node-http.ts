@@ -7,12 +7,15 @@ import { HttpEndpoint } from './endpoint.ts'
 export interface NodeHttpDeps {
   readonly world: World
   readonly nodeId: number
-  /** The address for other nodes. */
+  /** The address of the inter-node listener. */
   readonly at: Address
   readonly answer: (path: string) => Promise<HttpResponse>
 }
 
-/** The HTTP endpoint as other nodes see it. They may read everything, and need no `http.listener`. It begins with the first request. */
+/**
+ * Serves the HTTP endpoint to other nodes, with unrestricted access and without needing `http.listener`. It starts on
+ * the first request.
+ */
 export class NodeHttp {
   private readonly deps: NodeHttpDeps
   private readonly streams: NodeStreamListener
@@ -23,7 +26,7 @@ export class NodeHttp {
     this.streams = new NodeStreamListener(deps.world.timers)
   }
 
-  /** `clusterId` is that of this node. */
+  /** Accepts or refuses a stream from another node. `clusterId` is this node's cluster ID. */
   accept(hello: Hello, frames: PeerStream, clusterId: string): Accepted | Refusal {
     const { world, nodeId, at, answer } = this.deps
     if (this.endpoint === null) {

@@ -16,10 +16,12 @@ const GC_KINDS = {
 }
 const LAG_QUANTILES = { min: 0, p50: 0.5, p90: 0.9, p99: 0.99, max: 1 }
 
-/** All nodes of a process share it. It starts with the first scrape, so that it costs nothing if nobody asks. */
+/**
+ * The monitor shared by all nodes in the process. It starts on the first scrape, so that it costs nothing if unused.
+ */
 let monitor: RuntimeMonitor | null = null
 
-/** Adds the CPU time, memory, file descriptors and event loop of this process. */
+/** Adds the CPU, memory, file descriptor and event loop metrics of this process. */
 export async function addProcessMetrics(into: Exposition): Promise<void> {
   const { user, system } = process.cpuUsage()
   const heap = getHeapStatistics()
@@ -47,7 +49,10 @@ export async function addProcessMetrics(into: Exposition): Promise<void> {
   monitor.addMetrics(into)
 }
 
-/** Linux needs a file descriptor for this, and a scrape must succeed when there is none left. */
+/**
+ * Returns the resident set size, or null on failure. On Linux, reading it needs a file descriptor, and a scrape must
+ * succeed even when none are left.
+ */
 function residentBytes(): number | null {
   try {
     return process.memoryUsage.rss()
@@ -56,7 +61,7 @@ function residentBytes(): number | null {
   }
 }
 
-/** Both numbers are null on systems other than Linux. */
+/** Returns the number of open file descriptors and their limit. Both are null except on Linux. */
 async function countDescriptors(): Promise<readonly [open: number | null, max: number | null]> {
   const open = await readdir('/proc/self/fd').catch(() => null)
   const max = /^Max open files +(\d+)/m.exec(await readFile('/proc/self/limits', 'utf8').catch(() => ''))
@@ -80,7 +85,9 @@ interface Tick {
   readonly usage: EventLoopUtilization
 }
 
-/** Watches the event loop and the garbage collector. A scrape resets nothing, so several scrapers see the same. */
+/**
+ * Watches the event loop and the garbage collector. Scrapes reset nothing, so multiple scrapers see the same values.
+ */
 class RuntimeMonitor {
   private readonly ticks: Tick[] = []
   private readonly collections = new Map(Object.values(GC_KINDS).map((kind) => [kind, new Histogram()]))

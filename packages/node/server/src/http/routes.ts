@@ -22,7 +22,7 @@ import { addRequestMetrics } from './request-metrics.ts'
 import { addTrafficMetrics } from './traffic-metrics.ts'
 import { controllerWarnings, type Health, type HealthReason, type Readiness } from './health.ts'
 
-/** What a node reports about itself. It has at least one of the roles. */
+/** The parts of a node that the HTTP endpoint reports on. A node has a broker, a controller or both. */
 export interface Roles {
   readonly nodeId: number
   readonly broker: Broker | null
@@ -35,11 +35,10 @@ export interface Roles {
     readonly scheduler: { retries(): readonly object[] } | null
     metrics(into: Exposition): void
   }
-  /** Those of its listeners with TLS. */
+  /** Returns the certificates of the node's TLS listeners. */
   readonly certificates: () => readonly ListenerCertificate[]
 }
 
-/** The response to a request. */
 export interface HttpResponse {
   readonly status: number
   readonly type: string
@@ -54,7 +53,8 @@ const JSON_TYPE = 'application/json; charset=utf-8'
 /** Handles a GET request for any path. */
 export async function route(roles: Roles, health: Health, path: string): Promise<HttpResponse> {
   const { nodeId, broker } = roles
-  // Kubernetes restarts a node that fails this. A restart repairs no other node and no disk, so only the process is checked.
+  // Kubernetes restarts a node that fails this probe. A restart cannot fix a disk or another node, so check only that
+  // the process is alive.
   if (path === '/livez') return json(200, { alive: true, phase: broker?.status().phase ?? 'running' })
   if (path === '/readyz') {
     const readiness = checkReadiness(roles, health)
@@ -109,7 +109,7 @@ function groupsResponse(broker: Broker, path: string): HttpResponse {
   if (groupId === null)
     return problem(400, 'BAD_PATH', `"${name}" is not a valid group name: write a percent sign as %25.`)
   if (what === 'deliveries') return json(200, { deliveries: broker.context.sharePartitions.deliveries(groupId) })
-  // The coordinator would create the topic, which only clients that use a group need.
+  // Do not ask the coordinator if `__consumer_offsets` is missing, because that would needlessly create the topic.
   if (broker.context.image.topicByName(OFFSETS_TOPIC) === null && broker.status().serving)
     return problem(404, 'GROUP_ID_NOT_FOUND', `There is no group "${groupId}": this cluster has no groups yet.`)
   const view = broker.context.groups.view(groupId)
@@ -136,7 +136,7 @@ function unknownPath(path: string, broker: Broker | null): HttpResponse {
   return problem(404, 'NO_SUCH_PATH', `There is no endpoint ${path}.${why}`, { endpoints: listEndpoints(broker) })
 }
 
-/** Groups belong to brokers. */
+/** Lists the available paths. Some, such as those for groups, exist only on brokers. */
 function listEndpoints(broker: Broker | null): readonly string[] {
   return broker === null ? ENDPOINTS : [...ENDPOINTS, ...GROUP_ENDPOINTS, '/retries', '/migration', '/activity']
 }
@@ -216,7 +216,7 @@ const REFUSED: MetricFamily = {
   labels: ['limit'],
 }
 
-/** Adds who is throttled, and how many connections there are. */
+/** Adds the metrics for throttled clients and connection counts. */
 function addQuotaMetrics(into: Exposition, { clientQuotas, connectionQuotas }: KafkaServer): void {
   for (const { quota, meter } of clientQuotas.throttled())
     into.add(THROTTLED, [quota, meter.user ?? '', meter.clientId ?? ''], meter.throttledMs / 1000)

@@ -5,9 +5,9 @@ import { type ByteHandler, type ByteStream, remoteAddress } from '@millrace/base
 export class StreamSocket extends Duplex {
   /** Receives the events of the `ByteStream`. */
   readonly handler: ByteHandler
-  /** The client at the other end. */
+  /** The underlying connection. */
   readonly stream: ByteStream
-  /** As on Node's `TLSSocket`. Set by the server. */
+  /** Mirrors `TLSSocket.encrypted`. The server sets it. */
   encrypted = false
 
   constructor(stream: ByteStream) {
@@ -21,7 +21,7 @@ export class StreamSocket extends Duplex {
     }
   }
 
-  /** As on Node's `Socket`. */
+  /** Mirrors `Socket.remoteAddress`. */
   get remoteAddress(): string {
     return remoteAddress(this.stream.remote)
   }
@@ -38,7 +38,7 @@ export class StreamSocket extends Duplex {
     this.stream.resume()
   }
 
-  /** Calls `done` only when the chunk is sent, because it must not change before. */
+  /** Calls `done` only after the chunk has been sent, because the chunk must not change until then. */
   override _write(chunk: Uint8Array, _encoding: BufferEncoding, done: () => void): void {
     this.stream.write([chunk], done)
   }

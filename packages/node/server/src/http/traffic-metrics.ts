@@ -3,7 +3,7 @@ import { type ClientTraffic, REQUEST_KINDS, type Traffic, type TrafficCounts } f
 
 type Amount = keyof typeof AMOUNTS
 
-/** With the meaning of Kafka's BytesInPerSec, BytesOutPerSec and MessagesInPerSec. */
+/** The equivalents of Kafka's BytesInPerSec, BytesOutPerSec and MessagesInPerSec. */
 const AMOUNTS = {
   bytesIn: ['bytes_in', 'Bytes of records that producers wrote'],
   bytesOut: ['bytes_out', 'Bytes of records that consumers read'],
@@ -61,7 +61,7 @@ const MISSING: MetricFamily = {
   labels: ['topic', ...CLIENT.labels],
 }
 
-/** Adds what topics and clients read and write. Nothing is added for what did not happen, so idle topics have no series. */
+/** Adds read and write metrics per topic and client. Zero counts are omitted, so idle topics have no series. */
 export function addTrafficMetrics(into: Exposition, traffic: Traffic): void {
   for (const [name, counts] of traffic.topics()) {
     addAmounts(into, TOPIC_AMOUNTS, { labels: [name], counts })

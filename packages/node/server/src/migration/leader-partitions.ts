@@ -8,7 +8,7 @@ const ONE_BATCH = { maxBytes: 1, currentLeaderEpoch: -1, isolation: 0 } as const
 /** The partitions of mirror topics that a broker leads. */
 export class LeaderPartitions {
   private readonly broker: BrokerContext
-  /** What the copies have read of their own logs. */
+  /** How many bytes mirroring has read from the local logs. */
   readonly reads = { bytes: 0 }
   private known = new Map<Replica, LeaderPartition>()
 
@@ -16,7 +16,10 @@ export class LeaderPartitions {
     this.broker = broker
   }
 
-  /** The same object stands for a partition as long as the broker leads it in the same epoch. */
+  /**
+   * Returns the mirrored partitions that this broker leads. Each keeps the same object for as long as its leader epoch
+   * lasts.
+   */
   all(): Iterable<CopiedPartition> {
     const now = new Map<Replica, LeaderPartition>()
     for (const replica of this.broker.replicas.all()) {
@@ -99,7 +102,7 @@ class LeaderPartition implements CopiedPartition {
       if (now !== null) resolve(now)
     })
     if (slice.isPending === true) {
-      // The records are in the remote tier. Their download ends or fails.
+      // The records are in the remote tier, so wait for their download to finish or fail, and retry.
       if (replica.revision === revision) await nextChange(replica)
       return offset < this.logStart ? null : this.batchAt(offset)
     }
@@ -108,7 +111,7 @@ class LeaderPartition implements CopiedPartition {
   }
 
   append(batches: readonly Uint8Array[]): ErrorCode {
-    // Another leader may have written meanwhile.
+    // Check the leader epoch first, because another leader may have written to the log in the meantime.
     const { error } = this.replica.latestOffset(this.leaderEpoch, 0)
     return error === ErrorCode.NONE || error === ErrorCode.OFFSET_NOT_AVAILABLE
       ? this.replica.copied.append(batches)
@@ -116,7 +119,7 @@ class LeaderPartition implements CopiedPartition {
   }
 
   deleteBefore(offset: number): void {
-    // After the promotion these offsets may belong to records that clients have written here.
+    // Delete nothing after promotion, because these offsets may then hold records that local clients wrote.
     if (this.replica.copied.source !== null) this.replica.deleteRecords(offset, () => {}).cancel()
   }
 }

@@ -11,22 +11,22 @@ import { LeaderPartitions } from './leader-partitions.ts'
 export interface NodeMigrationDeps {
   readonly world: World
   readonly broker: BrokerContext
-  /** What was read from the logs of this broker since its start. */
+  /** Returns the bytes read from this broker's logs since it started. */
   readonly fetchedBytes: () => number
   readonly openCluster: () => Promise<NodeCluster>
-  /** Opens a client of the cluster from which topics are copied. Null if the node does not know one. */
+  /** Opens a client for the source cluster. Null if no source is configured. */
   readonly openSource: (() => Promise<Client>) | null
-  /** Changes when `openSource` would use other settings. Null if they are fixed. */
+  /** Returns a value that changes whenever the settings for `openSource` change. Null if they cannot change. */
   readonly sourceVersion: (() => Promise<string>) | null
 }
 
 const CHECK_INTERVAL_US = 1_000_000
-/** A copy that is so far behind and fails is a warning of the node. */
+/** A failing mirror causes a health warning once it is this far behind. */
 const STILL_MS = 60_000
 const WITHOUT_SOURCE =
   'This node leads copies of topics of another cluster, but has no migration.source.config, so they are stalled. Set it and restart the node.'
 
-/** What is replaced when the settings for the source change. */
+/** The connection to the source cluster. It is replaced when the source's settings change. */
 interface Link {
   readonly source: Client
   readonly version: string | undefined
@@ -80,7 +80,10 @@ export class NodeMigration {
     await this.end()
   }
 
-  /** Nodes without a source check only on request. */
+  /**
+   * A warning if this node leads mirror topics but has no source configured, otherwise null. Such nodes check this only
+   * on request.
+   */
   private get idle(): string | null {
     const isNeeded = this.deps.openSource === null && this.hasMirrors && [...this.led.all()].length > 0
     return isNeeded ? WITHOUT_SOURCE : null
@@ -125,7 +128,10 @@ export class NodeMigration {
     if (isFailing(this.running)) await this.reconnect(this.running)
   }
 
-  /** The follower stays, because it remembers which ACLs the source had. */
+  /**
+   * Reconnects to the source if its settings have changed. The follower is kept, because it remembers which ACLs the
+   * source had.
+   */
   private async reconnect(running: Running): Promise<void> {
     const former = running.link
     if ((await this.deps.sourceVersion?.()) === former.version) return
@@ -141,7 +147,7 @@ export class NodeMigration {
     const { clock } = cluster
     const bytesPerSecond = (): number => this.bytesPerSecond
     const clients = new ClientActivity(broker, () => fetchedBytes() - this.led.reads.bytes)
-    // An operator who sets a limit has decided what the copies may take.
+    // Mirroring yields to active clients only if the operator has not set an explicit rate limit.
     const isThrottled = (): boolean => clients.isActive && !Number.isFinite(this.bytesPerSecond)
     const partitions = (): ReturnType<LeaderPartitions['all']> => this.led.all()
     const connect = async (): Promise<Link> => {
@@ -166,7 +172,10 @@ export class NodeMigration {
     return running
   }
 
-  /** The leader of the first partition that has one does what only one node should do. */
+  /**
+   * Whether this node does the mirroring work that must run on only one node. That is the leader of the first mirrored
+   * partition that has a leader.
+   */
   private get follows(): boolean {
     const { image, config } = this.deps.broker
     for (const name of [...this.copies.keys()].toSorted())
@@ -185,14 +194,17 @@ export class NodeMigration {
   }
 }
 
-/** A stopped copy is no failure that other settings could end. */
+/** Whether there is a failure that new source settings could fix. Stopped mirrors do not count. */
 function isFailing({ link, follower }: Running): boolean {
   return (
     follower.problem !== null || link.mirror.status().some((one) => one.problem !== null && one.state !== 'stopped')
   )
 }
 
-/** Names one copy that has stopped, is stalled or lacks records; null if there is none. Transient failures are left to `/migration`. */
+/**
+ * Describes one mirror that is stopped, stalled or missing records, or returns null if there is none. Transient
+ * failures appear only in `/migration`.
+ */
 export function describeMirrors(copies: readonly CopyStatus[]): string | null {
   const troubles = copies.flatMap(describeProblem).toSorted((one, other) => one.rank - other.rank)
   const [first] = troubles
@@ -214,7 +226,7 @@ function describeProblem({
   return warning === null ? [] : [{ rank: 2, text: `${copy} goes on, but ${warning}.` }]
 }
 
-/** Clients that pause for a shorter time are still treated as active. */
+/** Clients count as active until they have been idle for this long. */
 const REMEMBERED_US = 10_000_000
 
 /** Notices whether clients use a broker: they read from it, or write to partitions of which it has a replica. */

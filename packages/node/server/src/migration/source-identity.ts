@@ -5,15 +5,16 @@ const RESPONSE_TIMEOUT_MS = 5_000
 const PAUSE_US = 2_000_000
 
 /**
- * Finds out which cluster `migration.source.config` names, so that commands can reject another one before the first copy exists. The source is asked at the
- * start and when somebody wants to know, but never by a timer: it may have been shut down long ago.
+ * Finds out which cluster `migration.source.config` points to, so that commands can reject a different one before any
+ * mirror exists. The source is queried at startup and on demand. It is never polled, because it may have been shut down
+ * long ago.
  */
 export class SourceIdentity {
   private readonly clock: World['clock']
   private readonly openSource: () => Promise<Client>
   private known: string | null = null
   private source: Client | null = null
-  /** Infinite while a request is in flight. */
+  /** The earliest time of the next query. Infinity while a query is in flight. */
   private nextUs = 0
   private isStopped = false
 
@@ -23,7 +24,7 @@ export class SourceIdentity {
     void this.refresh()
   }
 
-  /** The last response of the source; null if it gave none. */
+  /** Returns the cluster ID from the last query of the source, or null if it did not respond. */
   clusterId(): string | null {
     if (!this.isStopped && this.clock.monotonicUs() >= this.nextUs) void this.refresh()
     return this.known
@@ -36,7 +37,8 @@ export class SourceIdentity {
 
   private async refresh(): Promise<void> {
     this.nextUs = Number.POSITIVE_INFINITY
-    // "millrace migrate plan" reports a source that does not respond, and the node does so as soon as it has copies.
+    // Ignore failures. An unreachable source is reported by `millrace migrate plan`, and by the node once it has mirror
+    // topics.
     this.known = await this.describe().catch(() => null)
     this.nextUs = this.clock.monotonicUs() + PAUSE_US
   }

@@ -1,9 +1,6 @@
 import type { OpenRegistryLog, RegistryLog } from '@millrace/registry-server'
 
-/**
- * Opens the log of a schema registry with the first request that needs it, or on demand. So a node whose registry nobody uses reads no topic and
- * creates none.
- */
+/** Opens a schema registry's log on first use, so that an unused registry neither reads nor creates its topic. */
 export class LazyLog implements RegistryLog {
   private readonly openNow: OpenRegistryLog
   private listener: Parameters<OpenRegistryLog> | null = null

@@ -18,13 +18,16 @@ import type { RunningService, ServiceContext } from '../services/service.ts'
 import { RegistryChanges } from './registry-changes.ts'
 import { LazyLog } from './lazy-log.ts'
 
-/** Clients keep their connections open. The registry itself limits what it does at a time. */
+/**
+ * Many connections are allowed because clients keep them open. Requests are not limited here, since the registry limits
+ * its own concurrency.
+ */
 const LIMITS: HttpLimits = { connections: 1000, answers: Infinity }
-/** Shorter than the timeout of clients, so that they receive the reason. */
+/** The response deadline. It is shorter than client timeouts, so that clients receive the reason for a failure. */
 const RESPONSE_TIMEOUT_MS = 8_000
 /** How long the client retries a failed request. Shorter than `RESPONSE_TIMEOUT_MS`, so that the response can give the reason. */
 const RETRY_MS = 4_000
-/** A request that waits for the cluster must not block shutdown. */
+/** How long shutdown waits for requests in progress, which may be stuck waiting for the cluster. */
 const SHUTDOWN_GRACE_MS = 1_000
 const REPORT_INTERVAL_MS = 500
 
@@ -34,7 +37,7 @@ export async function startNodeRegistry(context: ServiceContext, settings: NodeS
   const cluster = new ServiceCluster(context, settings)
   const { clock } = cluster
   const client = cluster.client({ clientId: 'schema-registry', retryTimeoutMs: RETRY_MS })
-  // The log is opened without waiting for the cluster, so that each request learns why its schemas cannot be read.
+  // Open the log without waiting for the cluster, so that each request can report why the schemas are unavailable.
   const times = { timeoutMs: RESPONSE_TIMEOUT_MS, openTimeoutMs: 0 }
   const log = new LazyLog(topicLog({ ...times, client, clock, topic: SCHEMAS_TOPIC, log: world.log }))
   const changed = (record: ChangeRecord): void => node.notify('changed', record)
@@ -54,7 +57,7 @@ export async function startNodeRegistry(context: ServiceContext, settings: NodeS
     await client.close({ timeoutMs: 0 })
     throw error
   })
-  // Problems with its records are known then before anybody asks for them.
+  // Open an existing topic right away, so that broken records are detected before the first request.
   if (await node.call('hasSchemasTopic'))
     await log.open().catch((error: unknown) => world.log.warn({ error }, 'the schema registry cannot use its topic'))
   const reports = clock.every(REPORT_INTERVAL_MS, () => reportBroken(context, registry))
@@ -75,7 +78,7 @@ function reportBroken({ node }: ServiceContext, { brokenRecords }: Registry): vo
   node.notify('registryFoundBroken', { count: brokenRecords.length, firstOffset: brokenRecords[0]?.offset ?? -1 })
 }
 
-/** Null if neither authentication nor authorization is required. */
+/** Returns the registry's access control, or null if neither authentication nor authorization is required. */
 function createAccess(cluster: ServiceCluster, changes: RegistryChanges | null): RegistryAccess | null {
   const { authorizerProperties, authentication } = cluster.settings
   const authorizer = subjectAuthorizer(authorizerProperties, cluster.acls)

@@ -19,7 +19,7 @@ export interface RegistryChangesDeps {
   readonly changed: (record: ChangeRecord) => void
 }
 
-/** Reports the changes made by requests to a node's schema registry, as derived from their writes to its topic. */
+/** Reports the changes made through a node's schema registry, by observing the writes to its topic. */
 export class RegistryChanges {
   private readonly deps: RegistryChangesDeps
   private readonly senders = new AsyncLocalStorage<Sender>()
@@ -28,7 +28,7 @@ export class RegistryChanges {
     this.deps = deps
   }
 
-  /** Everything that follows in this event, and what it causes, belongs to a request of this sender. */
+  /** Attributes the rest of the current async context to a request from this sender. */
   begin(host: string, program: string | null): void {
     this.senders.enterWith({ host, program, user: null })
   }
@@ -38,7 +38,7 @@ export class RegistryChanges {
     if (sender !== undefined) sender.user = user
   }
 
-  /** The same log, whose writes are reported. */
+  /** Wraps a registry log so that its writes are reported as changes. */
   wrap(log: RegistryLog): RegistryLog {
     return {
       current: () => log.current(),

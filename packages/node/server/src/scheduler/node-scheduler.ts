@@ -38,18 +38,18 @@ interface Runtime {
 }
 
 const RETRY_US = 5_000_000
-/** A record that is this late is a warning of the node. */
+/** A record that is overdue by this long causes a health warning. */
 const OVERDUE_MS = 60_000
 
 /**
- * Runs a scheduler for each schedule topic of which this broker has a replica. That of the leader delivers, and the others are standbys. A node without
- * such a topic loads no code for it, and has no timer.
+ * Runs a scheduler for each schedule topic with a replica on this broker. The leader's scheduler delivers records, and
+ * the followers' are standbys. A node without such topics loads no scheduler code and sets no timer.
  */
 export class NodeScheduler {
   private readonly deps: NodeSchedulerDeps
   /** The targets of all schedule topics. */
   private targets: readonly string[] = []
-  /** The keys are those of `keyOf`. */
+  /** The running schedulers, keyed by `keyOf`. */
   private readonly running = new Map<string, TopicScheduler>()
   private runtime: Runtime | null = null
   private opening: Promise<void> | null = null
@@ -113,7 +113,7 @@ export class NodeScheduler {
   private update({ hasNewConfigs }: { readonly hasNewConfigs: boolean }): void {
     if (this.isStopped) return
     const { image } = this.deps.broker.context
-    // Each schedule topic has settings of its own.
+    // Every schedule topic has config overrides, so the list changes only when configs do.
     if (hasNewConfigs)
       this.targets = [...image.configured('topic').keys()].flatMap((name) => scheduleTarget(name) ?? [])
     const hosted = new Map(this.hosted())
@@ -128,7 +128,7 @@ export class NodeScheduler {
 
   private *hosted(): Generator<readonly [id: string, HostedSchedule], void> {
     const { image, config } = this.deps.broker.context
-    // A restore loads each log at its own speed.
+    // Run no scheduler during a restore, because logs load at different speeds.
     if (restoreAttempt(image) !== null) return
     for (const target of this.targets) {
       const { id = '', partitions: [partition] = [] } = image.topicByName(scheduleTopic(target)) ?? {}
@@ -139,12 +139,18 @@ export class NodeScheduler {
     }
   }
 
-  /** An undeleted schedule has its old ID, but another log. */
+  /**
+   * Returns the key of a schedule topic. It includes the incarnation, because an undeleted topic has its old ID but a
+   * different log.
+   */
   private keyOf(topicId: string): string {
     return `${topicId}/${topicIncarnation(this.deps.broker.context.image, topicId)}`
   }
 
-  /** While either topic is a mirror, the source cluster delivers. One that is being restored is incomplete. */
+  /**
+   * Whether records may be delivered to the target. Delivery waits while the schedule or the target is being restored,
+   * or is a mirror (in which case the source cluster delivers).
+   */
   private mayDeliver(target: string): boolean {
     const { image } = this.deps.broker.context
     const isWritable = (name: string): boolean => !isBeingCopied(image, name) && topicClosure(image, name) === null
@@ -158,7 +164,7 @@ export class NodeScheduler {
     return own ?? (TOPIC_KEYS.get(name)?.default as string)
   }
 
-  /** Never rejects. */
+  /** Loads the scheduler and opens its client. Never rejects: failures are retried. */
   private async open(): Promise<void> {
     const { world, broker, openCluster } = this.deps
     try {

@@ -5,7 +5,7 @@ import { createLocalJWKSet, type JSONWebKeySet, type JWTVerifyGetKey } from 'jos
 type Key = JSONWebKeySet['keys'][number]
 
 const TIMEOUT_MS = 5_000
-/** Tokens with unknown keys, which anybody can send, do not make the node read the keys more often than this. */
+/** The minimum interval between JWKS reloads caused by unknown keys, since anyone can send a token with one. */
 const MIN_INTERVAL_MS = 30_000
 
 /**
@@ -23,13 +23,13 @@ export class IssuerKeys {
   private failure: Error | null = null
   private reading: Promise<void> | null = null
 
-  /** `refreshMs`: how long keys are used before they are read again. A file is read for each token. */
+  /** `refreshMs` is how long fetched keys are cached. Keys in a file are reread for every token. */
   constructor(url: URL, refreshMs: number) {
     this.url = url
     this.refreshMs = url.protocol === 'file:' ? 0 : refreshMs
   }
 
-  /** Finds keys for tokens. Rejects if none were ever read. */
+  /** Returns the function that looks up a token's key. Rejects if no keys have ever been loaded. */
   async current(log?: Logger): Promise<JWTVerifyGetKey> {
     if (this.find === null || performance.now() >= this.nextMs) {
       const reading = this.read(log)
@@ -40,7 +40,7 @@ export class IssuerKeys {
     throw new Error(`the keys of the issuer cannot be read from ${this.url.href}: ${this.failure?.message}`)
   }
 
-  /** Reads the keys again for a token that matches none. Returns false if they were read only a moment ago. */
+  /** Reloads the keys because a token matched none of them. Returns false if the last attempt was too recent. */
   async refresh(log?: Logger): Promise<boolean> {
     if (performance.now() - this.triedMs < MIN_INTERVAL_MS && this.reading === null) return false
     await this.read(log)

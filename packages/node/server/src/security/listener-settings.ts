@@ -5,13 +5,13 @@ import type { Property } from '../properties.ts'
 /** Reports a problem of a setting. The message includes the fix. */
 export type Report = (key: string, message: string) => void
 
-/** The settings as one listener sees them: its own ones come before those of the whole node. */
+/** The settings of one listener. Listener-prefixed settings take precedence over node-wide ones. */
 export class ListenerSettings {
   readonly name: string
   private readonly all: ReadonlyMap<string, Property>
   private readonly used: Set<string>
 
-  /** The keys of `all` with a listener have its name in lower case. Those that are found are added to `used`. */
+  /** Listener names in the keys of `all` must be in lower case. Every key that a lookup finds is added to `used`. */
   constructor(name: string, all: ReadonlyMap<string, Property>, used: Set<string>) {
     this.name = name
     this.all = all
@@ -29,12 +29,12 @@ export class ListenerSettings {
     return null
   }
 
-  /** Whether the key is set, be it to an empty value. */
+  /** Whether the key is set, even to an empty value. */
   has(key: string): boolean {
     return this.candidateKeys(key).some((candidate) => this.all.has(candidate))
   }
 
-  /** Whether this listener alone has the setting. */
+  /** Whether the key is set with this listener's prefix. */
   hasOwn(key: string): boolean {
     return this.all.has(this.ownKey(key))
   }
@@ -43,7 +43,7 @@ export class ListenerSettings {
     return this.find(key, mechanism)?.value ?? BROKER_KEYS.get(key)?.default ?? ''
   }
 
-  /** The key that belongs to this listener alone. */
+  /** Returns the key with this listener's prefix. */
   ownKey(key: string, mechanism?: string): string {
     const own = `listener.name.${this.name.toLowerCase()}.`
     return mechanism === undefined ? `${own}${key}` : `${own}${mechanism.toLowerCase()}.${key}`

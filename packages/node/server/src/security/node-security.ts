@@ -8,7 +8,7 @@ import { ListenerSettings, type Report } from './listener-settings.ts'
 import { readSasl } from './sasl-settings.ts'
 import { readTls } from './tls-settings.ts'
 
-/** How a listener protects its connections. Nothing is null that its protocol needs. */
+/** The security settings of a listener. Every field that its protocol needs is non-null. */
 export interface ListenerProtection {
   readonly protocol: SecurityProtocol
   readonly tls: TlsSettings | null
@@ -30,18 +30,18 @@ export interface NodeSecurity {
   readonly peers: PeerProtection | null
 }
 
-/** What the settings say about the listeners of a node, before their security is known. */
+/** The listener configuration from which a node's security settings are read. */
 export interface SecurityInput {
-  /** Every setting; those of a listener have its name in lower case. */
+  /** All settings. In per-listener keys, the listener name is in lower case. */
   readonly settings: ReadonlyMap<string, Property>
   readonly clients: readonly { readonly name: string; readonly protocol: SecurityProtocol }[]
-  /** The listener for nodes. Its name is null if the file has none. */
+  /** The inter-node listener. Its name is null if it is not configured. */
   readonly peer: { readonly name: string | null; readonly protocol: SecurityProtocol; readonly bind: Address }
   /** The protocols of all listeners that the file names. */
   readonly protocols: ReadonlyMap<string, SecurityProtocol>
-  /** Gets the keys that some listener uses. */
+  /** Collects the keys that at least one listener uses. */
   readonly used: Set<string>
-  /** What the file wants for connections between brokers. */
+  /** The configured inter-broker protocol, and where it comes from. */
   readonly interBroker: { readonly protocol: string; readonly source: string }
 }
 
@@ -55,7 +55,7 @@ export function readSecurity(input: SecurityInput, report: Report): NodeSecurity
     ]),
   )
   const peers = readPeers(input, report)
-  // A node that is only a controller has no clients, but may have the same file as the others.
+  // Skip this check on a controller-only node, which has no clients but may share its file with the brokers.
   if (clients.length > 0) checkUnused(input, report)
   checkOpenPeers(input, report)
   return { listeners, peers }
@@ -160,7 +160,10 @@ function readNodes(settings: ListenerSettings, report: Report): NodeCertificates
   }
 }
 
-/** Settings that restrict clients, and by whom they are used. If no listener uses them, clients are less restricted than the file says. */
+/**
+ * Settings that restrict clients, with the protocols that use them. If no listener uses such a setting, the node is
+ * less secure than its file suggests.
+ */
 const RESTRICTIVE: readonly (readonly [
   key: string,
   restricts: RegExp,
@@ -193,8 +196,8 @@ function checkUnused({ settings, protocols }: SecurityInput, report: Report): vo
 }
 
 /**
- * What is wrong with a setting of a listener that this node does not have; null if other nodes with the same file may have it. A limit for connections is a
- * mistake only if the listener with a similar name has none.
+ * Checks a setting for a listener that this node does not have. Returns null if the listener may exist on other nodes
+ * that share the file. A connection limit is reported only if a similarly named listener has no limit.
  */
 function noListenerProblem(
   key: string,

@@ -3,7 +3,9 @@ import { Authenticator, type ListenerSecurity, type AuthenticationFailures } fro
 import type { ClusterImage } from '@millrace/metadata'
 import type { ListenerProtection, NodeSecurity } from './node-security.ts'
 
-/** The world of a node whose connections to other nodes are protected as its settings say. Rejects if their files cannot be used. */
+/**
+ * Returns a `World` whose inter-node connections use TLS, if that is configured. Rejects if the TLS files are unusable.
+ */
 export async function withPeerSecurity(world: World, { peers }: NodeSecurity): Promise<World> {
   return peers === null ? world : { ...world, peers: await requireTls(world).peers(peers.tls, peers.nodes) }
 }

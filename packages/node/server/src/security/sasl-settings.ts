@@ -8,7 +8,7 @@ const JAAS = 'sasl.jaas.config'
 const USER_OPTION = 'user_'
 const NAMES = MECHANISMS.join(', ')
 
-/** Reads `sasl.*` for a listener. Returns null after it has reported a problem. */
+/** Reads a listener's `sasl.*` settings. If they are invalid, reports the problem and returns null. */
 export function readSasl(settings: ListenerSettings, report: Report): SaslSettings | null {
   let valid = true
   const check: Report = (key, message) => {
@@ -76,7 +76,10 @@ function readPlainUsers(settings: ListenerSettings, report: Report): ReadonlyMap
   return users
 }
 
-/** In Kafka this is the user that the node itself authenticates as. Here it is a bootstrap user, which can create the other users. */
+/**
+ * Reads the user in `sasl.jaas.config`. In Kafka, the node authenticates as this user. Here it is a bootstrap user,
+ * which can create the other users.
+ */
 function readBootstrapUsers(
   settings: ListenerSettings,
   mechanisms: readonly Mechanism[],

@@ -9,7 +9,7 @@ const STORE_TYPES: readonly string[] = ['PEM', 'PKCS12', 'JKS'] satisfies readon
 /** The users of a TLS listener: clients with certificates, clients that authenticate with SASL, or nodes. */
 export type TlsUse = 'clients' | 'sasl' | 'nodes'
 
-/** Reads `ssl.*` for a listener. Returns null after it has reported a problem. */
+/** Reads a listener's `ssl.*` settings. If they are invalid, reports the problem and returns null. */
 export function readTls(settings: ListenerSettings, use: TlsUse, report: Report): TlsSettings | null {
   const clientAuth = use === 'nodes' ? 'required' : readClientAuth(settings, use, report)
   const keystore = readKeystore(settings, report)
@@ -27,7 +27,7 @@ export function readTls(settings: ListenerSettings, use: TlsUse, report: Report)
   }
 }
 
-/** As in Kafka, SASL clients need a certificate only if the listener itself asks for it (KIP-684). */
+/** Reads `ssl.client.auth`. As in Kafka, a SASL listener honors it only with the listener's prefix (KIP-684). */
 function readClientAuth(settings: ListenerSettings, use: TlsUse, report: Report): TlsSettings['clientAuth'] | null {
   if (use === 'sasl' && !settings.hasOwn('ssl.client.auth')) return 'none'
   const found = settings.find('ssl.client.auth')
@@ -107,7 +107,10 @@ function readStore(
   return null
 }
 
-/** All peers are Millrace nodes, so they use only the newest TLS version unless configured otherwise. */
+/**
+ * Reads the enabled TLS versions. Inter-node connections default to the newest only, because all peers are Millrace
+ * nodes.
+ */
 function readVersions(settings: ListenerSettings, use: TlsUse, report: Report): readonly TlsVersion[] | null {
   const found = settings.find('ssl.enabled.protocols')
   if (found === null) return use === 'nodes' ? ['TLSv1.3'] : ['TLSv1.2', 'TLSv1.3']

@@ -8,7 +8,7 @@ export interface TokenSettings {
   /** Where the issuer publishes its keys: an HTTP URL or a file. */
   readonly url: URL
   readonly issuer: string
-  /** Empty: any. */
+  /** The accepted audiences. An empty list accepts any audience. */
   readonly audience: readonly string[]
   readonly clockSkewSeconds: number
   readonly refreshMs: number
@@ -16,7 +16,10 @@ export interface TokenSettings {
   readonly nameClaim: string
 }
 
-/** Checks signature, issuer, audience and time of tokens. The keys are read when the first one comes. */
+/**
+ * Returns a function that checks a token's signature, issuer, audience and validity period. Keys are loaded on first
+ * use.
+ */
 export function tokenVerifier(settings: TokenSettings): VerifyToken {
   const { url, issuer, audience, clockSkewSeconds, refreshMs, nameClaim } = settings
   const keys = new IssuerKeys(url, refreshMs)
@@ -30,7 +33,7 @@ export function tokenVerifier(settings: TokenSettings): VerifyToken {
     try {
       return await payload(token, await keys.current(log), options)
     } catch (error) {
-      // The issuer may have a new key.
+      // On an unknown key, reload the keys and retry, because the issuer may have added one.
       if (!isUnknownKey(error) || !(await keys.refresh(log))) throw error
       return payload(token, await keys.current(log), options)
     }
@@ -48,7 +51,7 @@ async function payload(token: string, keys: JWTVerifyGetKey, options: JWTVerifyO
     return (await jwtVerify(token, keys, options)).payload
   } catch (error) {
     if (!(error instanceof errors.JWKSMultipleMatchingKeys)) throw error
-    // A token that does not name its key.
+    // The token does not name its key, so try each candidate.
     for await (const key of error) {
       const found = await jwtVerify(token, key, options).catch((failure: unknown) => {
         if (isUnknownKey(failure)) return null

@@ -22,9 +22,9 @@ export interface HttpServiceHostDeps {
   readonly world: World
   readonly config: Pick<NodeConfig, 'registry' | 'console'>
   readonly openCluster: () => Promise<NodeCluster>
-  /** Receives the changes made through the registry, for the audit log. It is null if that is disabled. */
+  /** Receives registry changes for the audit log. Null if the audit log is disabled. */
   readonly changed: ((record: ChangeRecord) => void) | null
-  /** Without it, the services run in the node's process. */
+  /** The supervisor of the service process. If undefined, the services run in the node's process. */
   readonly supervisor: ServiceSupervisor | undefined
 }
 
@@ -35,7 +35,7 @@ type Kind = keyof typeof NAMES
 export class HttpServiceHost {
   private readonly deps: HttpServiceHostDeps
   private readonly supervisor: ServiceSupervisor
-  /** The configured services, each with the reason why the node runs without it, or null. */
+  /** For each configured service, the reason why it failed, or null if it has not. */
   private readonly failures = new Map<Kind, string | null>()
   private readonly responses = new Map<string, number>()
   private broken: BrokenRecords = { count: 0, firstOffset: -1 }
@@ -113,13 +113,14 @@ export class HttpServiceHost {
       failed: (error) => this.failed(kind, at, error),
     }
     const bound = await supervisor.listen(service, security.streams, at)
-    // Other nodes forward the requests of the sessions that this console has.
+    // Also listen for other nodes, which forward requests for the sessions that this console holds.
     if (kind === 'console') await supervisor.listen(service, broker.nodeStreams.consoleListener, at)
     this.deps.world.log.info(
       { url: `${settings.hasTls ? 'https' : 'http'}://${formatAddress(bound)}` },
       `${name} ready`,
     )
-    // A console records history, and a registry checks its records. Only a registry without a topic has nothing to do.
+    // Start eagerly if there is background work: the console records history, and a registry checks the records of an
+    // existing topic.
     if (kind === 'console' || broker.context.image.topicByName(SCHEMAS_TOPIC) !== null) supervisor.start(service)
   }
 

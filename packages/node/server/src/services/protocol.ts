@@ -8,9 +8,9 @@ import type { Acl } from '@millrace/security'
 import type { AuthenticationProblem, HttpCaller } from '../http/access.ts'
 import type { SerializedError } from './channel.ts'
 
-/** What the supervisor asks of the process. */
+/** The methods that the supervisor calls on the service process. */
 export interface RunnerMethods {
-  /** Resolves with the reason why the service cannot start, or with null once it runs. */
+  /** Starts a service. Resolves with null once it is running, or with the error if it cannot start. */
   start(service: string, settings: unknown): Promise<SerializedError | null>
   /** Resolves when the service has taken the connection. */
   accept(service: string, stream: number, remote: string): Promise<void>
@@ -26,7 +26,7 @@ export interface StreamEvents {
   closed(stream: number, why: string): void
 }
 
-/** What the process does with a stream. */
+/** The stream operations that the service process calls on the node. */
 export interface StreamMethods {
   connect(stream: number, to: Address, purpose: Purpose): void
   /** Resolves when the bytes have left the node, or the stream is closed. */
@@ -34,7 +34,7 @@ export interface StreamMethods {
   close(stream: number): void
 }
 
-/** What a connection to a node carries. A user stands for Kafka's protocol with the permissions of that user. */
+/** The protocol of a connection to a node. A `HelloUser` means the Kafka protocol with that user's permissions. */
 export type Purpose = 'kafka' | 'http' | 'console' | HelloUser
 
 export interface LogMethods {
@@ -46,20 +46,23 @@ export interface LogMethods {
   }): void
 }
 
-/** What the console and the registry ask of their node, or report to it. */
+/** The methods that the console and the registry call on their node. */
 export interface NodeMethods {
   authenticate(request: HttpCaller): Promise<HelloUser | AuthenticationProblem>
   addressOf(nodeId: number): Address | null
   hasSchemasTopic(): boolean
   aclVersion(): number
-  /** Returns a page of this reader's snapshot of the ACLs, which is taken when `from` is 0. An empty page ends it. */
+  /**
+   * Returns one page of ACLs from this reader's snapshot. A `from` of 0 takes a new snapshot, and an empty page marks
+   * the end.
+   */
   aclPage(reader: string, from: number): readonly Acl[]
   changed(record: ChangeRecord): void
   registryResponded(status: number): void
   registryFoundBroken(records: BrokenRecords): void
 }
 
-/** The records of its topic that a registry cannot use. */
+/** The records in the schemas topic that the registry cannot use. */
 export interface BrokenRecords {
   readonly count: number
   readonly firstOffset: number
@@ -72,7 +75,7 @@ export interface NodeSettings {
   readonly peerAddress: Address
   readonly authorizerProperties: ReadonlyMap<string, string>
   readonly hasTls: boolean
-  /** How users authenticate. With `other` they have only certificates or tokens. */
+  /** How users authenticate. `other` means certificates or tokens only. */
   readonly authentication: 'none' | 'password' | 'other'
   readonly hasAuditLog: boolean
 }

@@ -2,7 +2,10 @@ import { type Address, type ByteHandler, type ByteStream, formatAddress } from '
 import type { Channel, Remote } from './channel.ts'
 import type { Purpose, StreamEvents, StreamMethods } from './protocol.ts'
 
-/** The node copies and encrypts a message in one event, so a large response is sent as several. */
+/**
+ * Large responses are split into messages of this size, because the node copies and encrypts each message without
+ * yielding.
+ */
 const MESSAGE_BYTES = 256 * 1024
 
 export type Accept = (stream: ByteStream) => ByteHandler
@@ -33,7 +36,7 @@ export class RelayedStreams {
     return stream
   }
 
-  /** Passes a connection to a service as soon as that listens, unless the client has closed it by then. */
+  /** Passes a connection to a service once the service is listening, unless the client has closed it by then. */
   async accept(id: number, remote: string, listening: Promise<Accept>): Promise<void> {
     const stream = this.add(id, remote)
     const accept = await listening

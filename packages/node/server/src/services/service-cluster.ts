@@ -23,19 +23,19 @@ export class ServiceCluster {
     this.clock = new NodeClientWorld(context.world, this.connector('kafka'))
   }
 
-  /** A copy of the node's ACLs for topics and the cluster. Call `refreshAcls` before a request is authorized. */
+  /** A copy of the node's topic and cluster ACLs. Call `refreshAcls` before authorizing a request. */
   get acls(): Acls {
     return this.table
   }
 
-  /** Resolves when the copy has every change that the node knew at the time of the call. */
+  /** Resolves once the local copy of the ACLs includes every change that the node knew of when this was called. */
   async refreshAcls(): Promise<void> {
     const version = await this.context.node.call('aclVersion')
     while (this.aclVersion < version)
       await (this.loadingAcls ??= this.loadAcls(version).finally(() => (this.loadingAcls = null)))
   }
 
-  /** Lets the node authenticate a request, and refreshes the ACLs for it. */
+  /** Asks the node to authenticate a request, and refreshes the local copy of the ACLs. */
   async authenticate({
     host,
     certificateSubject,
@@ -52,7 +52,7 @@ export class ServiceCluster {
     return this.clock.client({ bootstrap: [formatAddress(this.settings.peerAddress)], ...options })
   }
 
-  /** A client with the permissions and quotas of a user, whom the audit logs of all nodes name. */
+  /** Returns a client with a user's permissions and quotas. All nodes audit its changes under that user's name. */
   clientAs({ principal, host }: Caller, options: Partial<ClientOptions>): Client {
     const streams = this.connector({ name: principal === ANONYMOUS ? null : principal.name, host })
     const world = new NodeClientWorld(this.context.world, streams, `${principal.type}:${principal.name}`)

@@ -5,10 +5,10 @@ import type { Remote } from './channel.ts'
 import type { NodeMethods } from './protocol.ts'
 import type { Connect } from './stream-relay.ts'
 
-/** The part of a world that services use. They have no disk, and their connections are those of the node. */
+/** The subset of `World` that services use. They have no disk, and their connections go through the node. */
 export type ServiceWorld = Pick<World, 'clock' | 'timers' | 'random' | 'compute' | 'log'>
 
-/** What a service gets in the service process. */
+/** The context passed to a service in the service process. */
 export interface ServiceContext {
   readonly name: string
   readonly world: ServiceWorld
@@ -20,14 +20,14 @@ export interface ServiceContext {
 
 export interface ServeOptions {
   readonly limits: HttpLimits
-  /** Properties of Node's sockets that the server reads. */
+  /** Properties to set on each socket, for servers that expect them from Node's sockets. */
   readonly socket?: { readonly encrypted?: boolean; readonly localPort?: number }
 }
 
 export interface Served {
-  /** It is empty, because only the node knows the address. */
+  /** Always empty, because only the node knows the address. */
   readonly url: string
-  /** Closes the connections when `answered` resolves, or at once without it. */
+  /** Closes the connections when `answered` resolves, or immediately if it is omitted. */
   close(answered?: Promise<void>): Promise<void>
 }
 
@@ -35,7 +35,7 @@ export interface RunningService {
   close(): Promise<void>
 }
 
-/** The functions that start services, by name. Each gets the settings with which its service was added. */
+/** The start function of each service, by name. Each receives its service's settings. */
 export type ServiceStarters = Readonly<
   Record<string, (context: ServiceContext, settings: never) => Promise<RunningService>>
 >

@@ -2,17 +2,20 @@ import type { Address, ByteHandler, ByteStream } from '@millrace/base'
 import type { Channel, Remote } from './channel.ts'
 import type { Purpose, RunnerMethods, StreamEvents, StreamMethods } from './protocol.ts'
 
-/** The most connections that wait for a process that is starting or busy. */
+/** The maximum number of connections that may wait while the service process is starting or busy. */
 const BACKLOG = 1000
-/** A connection that the process has opened may be this far ahead of it, so that fetching overlaps with decoding. */
+/**
+ * How many bytes the node reads ahead on a connection opened by the service process, so that fetching overlaps with
+ * decoding.
+ */
 const READ_AHEAD_BYTES = 1024 * 1024
 
 /** Opens a connection to a node for the service process. */
 export type Connect = (to: Address, purpose: Purpose, handler: ByteHandler) => ByteStream
 
 /**
- * Relays the node's streams to one service process. A client's connection is paused until the process has taken its
- * last chunk, so a process that is stuck makes the node hold only one chunk for each.
+ * Relays the node's streams to one service process. A client connection is paused until the process has consumed the
+ * previous chunk, so a stuck process costs the node only one chunk per connection.
  */
 export class StreamRelay {
   private readonly remote: Remote<StreamEvents & RunnerMethods>

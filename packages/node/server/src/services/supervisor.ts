@@ -18,13 +18,18 @@ import type { LogMethods, NodeMethods, RunnerMethods } from './protocol.ts'
 import { type Connect, StreamRelay } from './stream-relay.ts'
 
 const SECOND_US = 1_000_000
-/** A process is killed when it has not responded for this many seconds. Loading its code may take longer. */
+/**
+ * How many seconds the service process may be unresponsive before it is killed. It gets longer at startup, to load its
+ * code.
+ */
 const WATCHDOG_SECONDS = { running: 10, starting: 60 }
 /** The delays before consecutive restarts. The last one is repeated. */
 const BACKOFF_SECONDS = [0, 1, 2, 4, 8, 16, 30]
 /** The backoff starts again from the beginning when a process has run for this long. */
 const STABLE_SECONDS = 60
-/** This is a little more than the time that services give to the requests that have begun. */
+/**
+ * How long to wait for the process to stop: slightly longer than the services' grace period for requests in progress.
+ */
 const STOP_TIMEOUT_US = 1.5 * SECOND_US
 
 export type RestartReason = 'unresponsive' | 'out-of-memory' | 'crashed'
@@ -38,7 +43,7 @@ export type ServiceLauncher = (events: {
 export interface ServiceProcess {
   /** Copies the message before it returns, so the caller may reuse the memory of its bytes. */
   send(message: ChannelMessage): void
-  /** Ends the process at once. It is missing if the services run in the node's process, which has no watchdog. */
+  /** Kills the process immediately. Absent if the services run in the node's process, where there is no watchdog. */
   readonly kill?: () => void
 }
 
@@ -46,7 +51,7 @@ export interface ServiceDefinition {
   /** The name under which the process knows the service. */
   readonly name: string
   readonly settings: () => unknown
-  /** Is called if the service cannot start. Its listeners are closed, and it is not started again. */
+  /** Called if the service cannot start. Its listeners are then closed, and it is not retried. */
   readonly failed: (error: Error) => void
 }
 
@@ -63,18 +68,18 @@ interface Incarnation {
   readonly relay: StreamRelay
   /** The number of services that are still starting. */
   starting: number
-  /** The watchdog counts its own ticks, so that a pause of the whole machine is not blamed on the process. */
+  /** The process's age, counted in watchdog ticks so that a pause of the whole machine does not count against it. */
   ageSeconds: number
   silentSeconds: number
 }
 
 /**
- * Runs HTTP services in one process, which it starts when the first is needed, and restarts with backoff when it exits
- * or stops responding. The listeners stay open across restarts.
+ * Runs the HTTP services in one process. It starts the process on demand, and restarts it with backoff if it exits or
+ * stops responding. The listeners stay open across restarts.
  */
 export class ServiceSupervisor {
   readonly restarts: Record<RestartReason, number> = { unresponsive: 0, 'out-of-memory': 0, crashed: 0 }
-  /** Why the last process ended, until its successor responds. */
+  /** Why the last process ended. Cleared once its replacement responds. */
   outage: string | null = null
   private readonly world: Pick<World, 'clock' | 'timers' | 'log'>
   private readonly launch: ServiceLauncher
@@ -84,7 +89,7 @@ export class ServiceSupervisor {
   private readonly wanted = new Set<ServiceDefinition>()
   private bridge: NodeBridge | null = null
   private current: Incarnation | null = null
-  /** The watchdog while a process runs, and otherwise the backoff. */
+  /** The watchdog timer while a process runs, and otherwise the restart timer. */
   private timer: Timer | null = null
   private failures = 0
   private stopping: Promise<void> | null = null
@@ -101,7 +106,10 @@ export class ServiceSupervisor {
     this.current?.channel.serve(bridge.methods)
   }
 
-  /** Accepts connections for a service, the first of which starts it. Rejects with PORT_TAKEN if the port is in use. */
+  /**
+   * Listens on behalf of a service, and starts it on the first connection. Rejects with PORT_TAKEN if the port is in
+   * use.
+   */
   async listen(service: ServiceDefinition, streams: Pick<ByteStreams, 'listen'>, at: Address): Promise<Address> {
     const listener = await fromCallback<Listener>((done) =>
       streams.listen(at, (stream) => this.accept(service, stream), done),
@@ -115,7 +123,7 @@ export class ServiceSupervisor {
     return listener.address
   }
 
-  /** Starts a service that has a listener, unless it runs. */
+  /** Starts a service that has a listener, unless it is already running. */
   start(service: ServiceDefinition): void {
     if (!this.listeners.has(service) || this.wanted.has(service)) return
     this.wanted.add(service)
@@ -144,7 +152,7 @@ export class ServiceSupervisor {
     this.start(service)
     const handler = this.current?.relay.accept(service.name, stream) ?? null
     if (handler !== null) return handler
-    // A client that knows several nodes can try the next one at once.
+    // Close the connection now, so that a client that knows several nodes can try the next one.
     const reason = this.outage ?? 'too many connections are waiting for the service process'
     this.limitedLog.warn(service.name, { remote: stream.remote, reason }, `closed a connection to the ${service.name}`)
     return { opened: () => this.world.timers.endOfTurn(() => stream.close()), data() {}, drained() {}, closed() {} }
@@ -152,10 +160,10 @@ export class ServiceSupervisor {
 
   private async startIn(incarnation: Incarnation, service: ServiceDefinition): Promise<void> {
     incarnation.starting++
-    // The call fails if the process ends, and its successor then starts the service.
+    // The call fails if the process exits. That can be ignored, because the next process starts the service again.
     const error = await incarnation.runner.call('start', service.name, service.settings()).catch(() => null)
     incarnation.starting--
-    // The shorter limit applies from here on, and not to the time that the start has taken.
+    // Reset the watchdog, so that the startup time does not count against the shorter timeout of a running process.
     incarnation.silentSeconds = 0
     if (error === null) return
     await this.remove(service)

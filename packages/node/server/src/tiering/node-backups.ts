@@ -14,7 +14,7 @@ const STARTED: BackUpClusterResponse = {
 /** Presents a broker's restore points to clients and to Prometheus. */
 export class NodeBackups {
   private readonly backups: Backups
-  /** The last requests by their IDs. */
+  /** The responses to recent backup requests, by backup ID. */
   private readonly responses = new Map<string, BackUpClusterResponse>()
 
   constructor(backups: Backups) {

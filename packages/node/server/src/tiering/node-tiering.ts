@@ -32,7 +32,7 @@ const RUNNING: RestoreClusterResponse = {
   progress: '',
   report: new Uint8Array(0),
 }
-/** Both count the requests of one action. */
+/** How many requests are remembered, and how many may run at once. Both limits apply per action. */
 const KEPT_RESTORES = 8
 const MAX_RUNNING = 4
 const MAX_MESSAGE_LENGTH = 8000
@@ -95,11 +95,11 @@ export class NodeTiering implements Restores {
   follow(request: RestoreClusterRequest, onChanged: (pointAt: number) => void): RestoreClusterResponse {
     let followed = this.restores.get(request.restoreId)
     if (followed === undefined) {
-      // A command that was interrupted and repeated follows the restore that it has started.
+      // If an interrupted command is run again, it attaches to the restore that it started.
       const alike = [...this.restores].filter(([, one]) => one.request.action === request.action)
       const running = new Set(alike.flatMap(([, one]) => (one.result === null ? [one] : [])))
       followed = [...running].find((one) => optionsKey(one.request) === optionsKey(request))
-      // A script may delete any number of topics at once.
+      // Excess deletions wait instead of failing, because a script may delete many topics at once.
       if (followed === undefined && request.action === 'delete' && running.size >= MAX_RUNNING)
         return { ...RUNNING, progress: 'waiting for other deletions' }
       if (followed === undefined && running.size >= (request.action === 'cluster' ? 1 : MAX_RUNNING))
@@ -108,7 +108,7 @@ export class NodeTiering implements Restores {
           'Wait until it has ended.',
         )
       this.restores.set(request.restoreId, (followed ??= this.begin(request, onChanged)))
-      // A running restore keeps its first ID.
+      // Forget old requests, except for the original ID of a restore that is still running.
       for (const [id, one] of alike.slice(0, -KEPT_RESTORES))
         if (one.result !== null || id !== one.request.restoreId) this.restores.delete(id)
     }
@@ -158,7 +158,7 @@ export class NodeTiering implements Restores {
   }
 }
 
-/** A dry run without a cluster. */
+/** Performs a dry run of a restore directly on the bucket, without a running cluster. */
 export function previewRestore(
   store: ObjectStore,
   timers: Timers,
@@ -170,7 +170,7 @@ export function previewRestore(
   )
 }
 
-/** Lists the restore points without a cluster. */
+/** Lists the restore points directly from the bucket, without a running cluster. */
 export function previewPoints(store: ObjectStore, timers: Timers): Promise<readonly RestorePoint[]> {
   return withBucket(store, timers, listRestorePoints)
 }

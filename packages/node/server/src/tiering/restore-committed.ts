@@ -1,4 +1,5 @@
-// The copy of a single topic has only committed records, without producers. Those may still run, and their old sequence numbers would make new batches look like duplicates.
+// Restoring a single topic copies only committed records, and strips their producer IDs. The producers may still be
+// running, and their old sequence numbers would make new batches look like duplicates.
 import { firstIndex, TRANSACTION_STATE_TOPIC } from '@millrace/base'
 import { type AbortedRange, decodeTransactionRecord, TransactionStatus } from '@millrace/broker'
 import {
@@ -24,7 +25,10 @@ export type ReadLogs = (
   logs: readonly SavedLog[],
 ) => AsyncIterable<{ readonly log: SavedLog; readonly batches: Uint8Array }>
 
-/** Returns a function that turns saved batches into those of the copy. Markers and aborted records become gaps, so offsets stay. */
+/**
+ * Returns a function that converts saved batches for the restored topic. Markers and aborted records become gap
+ * batches, which preserves offsets.
+ */
 export function committedOnly(aborted: readonly AbortedRange[]): (batch: Uint8Array) => Uint8Array {
   const byProducer = Map.groupBy(aborted, (range) => range.producerId)
   return (batch) => {
@@ -40,7 +44,7 @@ export function committedOnly(aborted: readonly AbortedRange[]): (batch: Uint8Ar
   }
 }
 
-/** The transactions in the packs of these logs that were aborted, or not yet decided at the point. */
+/** Finds the transactions in these saved logs that were aborted or still undecided at the restore point. */
 export async function findUncommitted(
   point: RestorePoint,
   logs: readonly SavedLog[],
@@ -54,7 +58,10 @@ export async function findUncommitted(
   return new Map(Array.from(scans, ([log, scan]) => [log, scan.uncommitted(committing)]))
 }
 
-/** The producers whose commit was decided. Some of their partitions may have its marker, and others not. */
+/**
+ * Returns the producers whose transaction was committing at the restore point. Only some of their partitions may have
+ * the commit marker.
+ */
 async function committingProducers({ image, logs }: RestorePoint, read: ReadLogs): Promise<ReadonlySet<number>> {
   const stateId = image.topicByName(TRANSACTION_STATE_TOPIC)?.id
   const committing = new Map<string, number>()
@@ -68,9 +75,9 @@ async function committingProducers({ image, logs }: RestorePoint, read: ReadLogs
   return new Set(committing.values())
 }
 
-/** Follows the transactions of one log. */
+/** Tracks the transactions in one log. */
 class TransactionScan {
-  /** The first offset, by producer ID. */
+  /** The first offset of each open transaction, by producer ID. */
   private readonly open = new Map<number, number>()
   private readonly aborted: AbortedRange[] = []
 

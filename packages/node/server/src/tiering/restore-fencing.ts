@@ -12,8 +12,8 @@ interface Outcome {
 type Removals = (() => Promise<boolean>)[]
 
 /**
- * Removes the lost cluster's group members or transactional producers from this broker's coordinator for an internal topic. Resolves with
- * the number of successful removals, or with null if none were left when it was called.
+ * Removes the lost cluster's group members or transactional producers (depending on `topic`) from this broker's
+ * coordinator. Resolves with the number removed, or with null if there was nothing left to remove.
  */
 export async function fenceClients(broker: BrokerContext, topic: string): Promise<number | null> {
   const removals = topic === OFFSETS_TOPIC ? memberRemovals(broker) : producerRemovals(broker)
@@ -21,7 +21,7 @@ export async function fenceClients(broker: BrokerContext, topic: string): Promis
   return (await mapConcurrently(removals ?? [], (remove) => remove())).filter(Boolean).length
 }
 
-/** Null while the coordinator loads. */
+/** Returns the requests that remove group members, or null while the coordinator is loading. */
 function memberRemovals({ groups }: BrokerContext): Removals | null {
   if (typeof groups.list([], []) === 'number') return null
   return [...groups.views()].flatMap((group) =>
@@ -47,7 +47,10 @@ function leaveRequests(group: GroupView): ((reply: Reply<Outcome>) => GroupReque
   }))
 }
 
-/** Null while the coordinator loads. It finishes a decided transaction, and aborts an open one, before it retires the producer. */
+/**
+ * Returns the requests that retire transactional producers, or null while the coordinator is loading. The coordinator
+ * first completes a decided transaction, or aborts an open one.
+ */
 function producerRemovals({ transactions, image }: BrokerContext): Removals | null {
   const listed = transactions.list()
   if (typeof listed === 'number') return null

@@ -5,17 +5,20 @@ import type { Bucket } from '@millrace/tiering'
 
 const BYTES_PER_APPEND = 2 ** 20
 const MAX_GAP_OFFSETS = 2 ** 30
-/** The usual wait is for one sync of the log, which takes a few milliseconds. */
+/** The retry delay while the disk is busy. The wait is usually for one log sync, which takes a few milliseconds. */
 const BUSY_DISK_MS = 2
 
 /**
- * Appends saved batches to a partition that this broker leads. Every leader writes the same batches, so each replica has a prefix of them, and
- * a writer skips what its log has already.
+ * Appends saved batches to a partition that this broker leads, skipping those already in the log. This is safe after a
+ * leader change, because every leader writes the same batches in the same order.
  */
 export class LogWriter {
   private readonly replica: Replica
   private readonly bucket: Pick<Bucket, 'sleep'>
-  /** The end of the batches so far. A log that ends earlier was truncated under another leader, and needs a new writer. */
+  /**
+   * The end offset of the batches written so far. If the log ends earlier, it was truncated under another leader and
+   * needs a new writer.
+   */
   private offset: number
   private epoch = 0
 
@@ -49,7 +52,7 @@ export class LogWriter {
     await this.append(group)
   }
 
-  /** Leaves the offsets below `end` without records. */
+  /** Advances the log to `end`, leaving the skipped offsets without records. */
   async skipTo(end: number, minEpoch = 0): Promise<void> {
     this.epoch = Math.max(this.epoch, minEpoch)
     while (this.offset < end) {
@@ -59,7 +62,10 @@ export class LogWriter {
     }
   }
 
-  /** Waits while the disk is busy or full, until the restore gives up and closes the bucket. */
+  /**
+   * Appends batches, waiting while the disk is busy or full. The wait ends if the restore gives up and closes the
+   * bucket.
+   */
   private async append(batches: readonly Uint8Array[]): Promise<void> {
     const { copied: log, topic, partition } = this.replica
     for (;;) {

@@ -23,20 +23,20 @@ import {
 import { changedDefaults, pinnedSettings, withoutMirroring } from './restore-settings.ts'
 import { topicDefault } from './saved-state.ts'
 
-/** The cluster that is to be restored. */
+/** The cluster to restore into. */
 export interface RestoreTarget {
-  /** Null if it does not run yet. */
+  /** The target cluster's owner token for the bucket, or null if the cluster is not running yet. */
   readonly token: Uuid | null
-  /** They include its cluster-wide settings. */
+  /** The target's broker settings, including its cluster-wide dynamic settings. */
   readonly properties: Properties
-  /** The dynamic settings of its single brokers. */
+  /** The dynamic settings of each individual broker. */
   readonly overrides: readonly Properties[]
   readonly maxReplicationFactor: number
   readonly progress: (text: string) => void
 }
 
 export interface PlannedPartition extends Adoption {
-  /** Absent unless a restore point covers the partition. */
+  /** The saved log, if a restore point covers the partition. */
   readonly log?: SavedLog
 }
 
@@ -44,16 +44,22 @@ export interface PlannedTopic extends TieredTopic {
   readonly replicationFactor: number
   readonly settings: Properties
   readonly partitions: readonly PlannedPartition[]
-  /** Partitions that are not restored, but have tiered objects: they were added after a point that is or was restored. */
+  /**
+   * Partitions that have tiered objects but are not restored, because they were added after the restore point of this
+   * or an earlier restore.
+   */
   readonly abandonedPartitions?: readonly number[]
 }
 
-/** What a restore will create. Making it changes nothing. */
+/** A description of what a restore will create. Planning has no side effects. */
 export interface RestorePlan {
   readonly url: string
-  /** Null for a restore from the snapshot. Otherwise `snapshot` has the metadata of this point. */
+  /**
+   * The restore point, or null when restoring from the cluster snapshot. If set, `snapshot` holds this point's
+   * metadata.
+   */
   readonly point: RestorePoint | null
-  /** How many owners of the bucket have followed the one that is restored, including this cluster. */
+  /** How many clusters, including this one, have owned the bucket since the cluster that is being restored. */
   readonly laterOwners: number
   readonly snapshot: ClusterSnapshot
   readonly lastSeenMs: number | null
@@ -64,23 +70,26 @@ export interface RestorePlan {
 
 type FoundTopic = Omit<PlannedTopic, 'settings' | 'replicationFactor'>
 
-/** For a topic whose real settings are newer than the snapshot. A guessed retention could delete its records. */
+/**
+ * Fallback settings for a topic whose real settings are newer than the snapshot. Retention is unlimited, because a
+ * guess could delete records.
+ */
 const KEEP_EVERYTHING = {
   'remote.storage.enable': 'true',
   'cleanup.policy': 'delete',
   'retention.ms': '-1',
   'retention.bytes': '-1',
 }
-/** How far the clocks of machines normally differ at most. */
+/** The largest expected clock skew between machines. */
 export const CLOCK_SKEW_MS = 60_000
-/** More than the headers of a batch with one record. */
+/** An upper bound on the header overhead of a batch with one record. */
 const BATCH_OVERHEAD_BYTES = 128
 
 /** Combines the newest snapshot with the manifests, which may be newer. */
 export async function planFromSnapshot(bucket: Bucket, target: RestoreTarget): Promise<RestorePlan> {
   target.progress('reading the snapshot')
   const { token } = target
-  // An interrupted attempt may have written a snapshot, which no longer shows damage or lowered offsets.
+  // Ignore this cluster's own snapshots. One from an interrupted attempt would hide damage and lowered offsets.
   const snapshots = (await bucket.snapshots()).filter(({ owner }) => owner.token !== token)
   const prefixes = (await bucket.list({ prefix: TOPICS_PREFIX, delimited: true })).commonPrefixes.flatMap(
     (one) => parseTopicPrefix(one) ?? [],
@@ -108,7 +117,10 @@ export async function planFromSnapshot(bucket: Bucket, target: RestoreTarget): P
   return { url: bucket.url, point: null, laterOwners: 1, snapshot, lastSeenMs, topics, damage, notes }
 }
 
-/** Rejects if the newest snapshots are those of several clusters. With equal counters, neither continues the other, and their order is random. */
+/**
+ * Rejects if the newest snapshots come from different clusters with the same owner counter. Neither cluster then
+ * succeeds the other, so the choice between them would be arbitrary.
+ */
 export async function checkOneHistory(bucket: Bucket): Promise<void> {
   const listed = await bucket.snapshots()
   const newest = listed.filter(({ owner }) => owner.counter === listed.at(-1)?.owner.counter)
@@ -125,7 +137,7 @@ export async function checkOneHistory(bucket: Bucket): Promise<void> {
   })
 }
 
-/** The topics of the snapshot, followed by those that only have a prefix. */
+/** Returns the topics in the snapshot, followed by those known only from their prefix in the bucket. */
 async function findTopics(
   bucket: Bucket,
   {
@@ -164,7 +176,8 @@ async function findTopics(
   let from = 0
   return topics.map(({ topicId, topic }, at) => {
     const found = adoptions.slice(from, (from += topicPartitions[at]?.length ?? 0))
-    // Only an earlier restore records a head for a partition that does not exist.
+    // A tier head alone does not prove that a partition exists, because an earlier restore also records heads for
+    // abandoned partitions.
     const exists = ({ head }: Adoption, partition: number): boolean =>
       image.partition(topicId, partition) !== null ||
       (head !== null && (head.manifest !== null || image.tierHead(topicId, partition) === null))
@@ -181,7 +194,10 @@ export async function listPartitions(bucket: Bucket, topic: TieredTopic): Promis
   return commonPrefixes.flatMap((prefix) => parseObjectKey(prefix)?.partition ?? [])
 }
 
-/** Chooses one topic for each name. The prefixes of the others stay, because nothing records their deletion. */
+/**
+ * Picks the most recent topic for each name. The other topics' objects stay in the bucket, because there is no record
+ * that they were deleted.
+ */
 function chooseCurrent(
   found: readonly FoundTopic[],
   { image, takenMs }: ClusterSnapshot,
@@ -204,7 +220,10 @@ function chooseCurrent(
   return [...byName.values()].toSorted((one, other) => (one.topic < other.topic ? -1 : 1))
 }
 
-/** The lost cluster's defaults that the target will not apply, although it gets that cluster's cluster-wide settings. */
+/**
+ * Returns the lost cluster's topic defaults that the target will not apply, even with the cluster-wide settings
+ * restored.
+ */
 export function lostDefaults(saved: Pick<ClusterSnapshot, 'image' | 'retention'>, target: RestoreTarget): Properties {
   return changedDefaults(
     saved,
@@ -246,7 +265,10 @@ function planTopic(found: FoundTopic, planning: Planning): PlannedTopic {
   }
 }
 
-/** A mirror topic would refuse the saved schemas, and its source may be lost too. */
+/**
+ * Removes the mirror settings from the schemas topic. A mirror would reject writes of the saved schemas, and its source
+ * may be lost too.
+ */
 function writableSchemas(settings: Properties, { notes }: Planning): Properties {
   if (mirrorSource(settings) === null) return settings
   notes.push(
@@ -255,7 +277,10 @@ function writableSchemas(settings: Properties, { notes }: Planning): Properties 
   return withoutMirroring(settings)
 }
 
-/** A schema may have been written with compression or under a higher limit, and nobody can change a setting during a restore. */
+/**
+ * Raises the schemas topic's `max.message.bytes` to fit the largest schema, which may have been written compressed or
+ * under a higher limit. Operators cannot change settings during a restore.
+ */
 function withSpaceForSchemas(settings: Properties, { snapshot, target, notes }: Planning): Properties {
   const name = 'max.message.bytes'
   const sizeOf = (text: string | null): number => Buffer.byteLength(text ?? '', 'base64')
@@ -278,6 +303,6 @@ function restoredSettings(
   notes.push(
     `${topic} began to use tiered storage after the snapshot, so its settings are unknown. Its retention is now unlimited: set it again.`,
   )
-  // Only a mirror topic that was promoted can be tiered.
+  // Drop any mirror settings: a mirror topic can be tiered only after its promotion.
   return new Map([...withoutMirroring(own), ...Object.entries(KEEP_EVERYTHING)])
 }

@@ -37,19 +37,19 @@ import { choosePoint, findDamage, readPoint, refusal, relatedPoints } from './re
 import { hasOlderBrokers, pinnedSettings } from './restore-settings.ts'
 import { groupInSteps } from './saved-state.ts'
 
-/** Uploads that are this much newer than the last point show that points had stopped. */
+/** If uploads are this much newer than the last restore point, the cluster had stopped taking restore points. */
 const STALE_POINT_MS = 15 * 60_000
 const PARTITIONS_PER_TURN = 2000
 
-/** What the operator asks for. */
+/** The operator's choice of what to restore from. */
 export interface SourceChoice {
   readonly atMs: number
   readonly fromSnapshot: boolean
-  /** The key of the point with which an earlier attempt has begun. */
+  /** The key of the restore point that an earlier attempt started from. */
   readonly begun?: string | undefined
 }
 
-/** Plans the restore from a point, or from the newest snapshot if the bucket has no points. */
+/** Plans a restore from a restore point, or from the newest snapshot if the bucket has no restore points. */
 export async function planRestore(bucket: Bucket, target: RestoreTarget, choice: SourceChoice): Promise<RestorePlan> {
   await checkOneHistory(bucket)
   const listed = await chooseSource(bucket, choice)
@@ -78,7 +78,7 @@ export async function planRestore(bucket: Bucket, target: RestoreTarget, choice:
     url: bucket.url,
     point,
     laterOwners,
-    // Only the report uses the rest of the snapshot: it shows what was written after the point.
+    // The snapshot's other fields are used only to report what was written after the restore point.
     snapshot: { ...(newest ?? NOTHING_SAVED), image, retention, takenMs, groupsMs: takenMs, schemasMs: takenMs },
     lastSeenMs: await bucket.lastSeenMs(point.owner.token),
     topics,
@@ -87,7 +87,10 @@ export async function planRestore(bucket: Bucket, target: RestoreTarget, choice:
   }
 }
 
-/** A point neither has nor protects the remote tier of a topic that it does not cover, so this is no damage to it. */
+/**
+ * Describes missing tiered records of a topic that the restore point does not cover. This is not damage to the point,
+ * which neither includes nor protects that topic's remote tier.
+ */
 function uncoveredLosses({ topic, partitions }: PlannedTopic): string[] {
   return partitions.flatMap(({ damage }, at) =>
     damage.map((text) => `${topic}-${at} is not in the point, and lacks records in tiered storage: ${text}.`),
@@ -117,7 +120,10 @@ async function chooseSource(bucket: Bucket, { atMs, fromSnapshot, begun }: Sourc
   )
 }
 
-/** Segments that were uploaded after the restored point are removed later. If points had stopped, as after a rollback, the operator decides. */
+/**
+ * Refuses a stale restore point, so that the operator can decide. The cluster may have stopped taking points (for
+ * example after a rollback), and a restore eventually deletes the segments uploaded since.
+ */
 function checkNotStale({ takenMs, logs, image: saved }: RestorePoint, snapshot: ClusterSnapshot): void {
   const { image } = snapshot
   const isRolledBack = snapshot.takenMs > takenMs && hasOlderBrokers(image)
@@ -144,15 +150,15 @@ function checkNotStale({ takenMs, logs, image: saved }: RestorePoint, snapshot: 
 
 interface Planning {
   readonly point: RestorePoint
-  /** How far head versions continue above those of the point. */
+  /** The amount added to the restore point's tier head versions. */
   readonly gap: number
-  /** The defaults of the point that the brokers no longer have. */
+  /** The topic defaults at the restore point that the current brokers no longer apply. */
   readonly defaults: Properties
   readonly maxReplicationFactor: number
   readonly notes: string[]
 }
 
-/** Plans topics of a point that keep their IDs and their remote tiers. */
+/** Plans the restore of topics from a restore point, keeping their IDs and remote tiers. */
 export async function planTopics(
   bucket: Bucket,
   wanted: readonly TopicImage[],
@@ -161,7 +167,7 @@ export async function planTopics(
   const { point, defaults, maxReplicationFactor, notes } = planning
   const { image } = point
   const logs = await bucket.runInTurns(groupInSteps(point.logs, partitionIdKey))
-  // Tiered objects may be later than the point.
+  // List the bucket, because topics may have uploaded objects after the restore point.
   const { commonPrefixes } = await bucket.list({ prefix: TOPICS_PREFIX, delimited: true })
   const uploadedTopics = new Set(commonPrefixes.flatMap((prefix) => parseTopicPrefix(prefix)?.topicId ?? []))
   const topics: PlannedTopic[] = []
@@ -201,7 +207,10 @@ export async function planTopics(
   })
 }
 
-/** Each owner of the bucket has its own range of leader epochs and head versions, so none is used twice, whichever point is restored. */
+/**
+ * Plans the restore of one partition. Each owner of the bucket gets its own range of leader epochs and head versions,
+ * so none is reused, whichever point is restored.
+ */
 async function planPartition(
   bucket: Bucket,
   {
@@ -211,10 +220,12 @@ async function planPartition(
   { point, gap, uploadedTopics }: Planning & { readonly uploadedTopics: ReadonlySet<Uuid> },
 ): Promise<PlannedPartition> {
   const known = { topic, topicId, partition, leaderEpoch, head: point.image.tierHead(topicId, partition) }
-  // Uploads of an excluded topic cause no new point, so all of them may be later than this one.
+  // Search the bucket for a tiered topic that is excluded from backups. Its uploads trigger no restore point, so they
+  // may all be newer than this one.
   if (log === undefined)
     return known.head === null && !isTiered(point.image, topic) ? withoutObjects(known) : adopt(bucket, known)
-  // Later points may have a head where this one has none. Sweeps keep their objects only below the current version.
+  // Create an empty tier head if later restore points may have one. Sweeps keep their objects only if the current head
+  // has a higher version.
   const saved = log.head ?? (isTiered(point.image, topic) || uploadedTopics.has(topicId) ? NO_TIER_HEAD : null)
   const head = saved && {
     ...saved,

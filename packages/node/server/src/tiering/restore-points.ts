@@ -18,7 +18,7 @@ import {
   type TieredPartition,
 } from '@millrace/tiering'
 
-/** The search for an intact point tries this many in a row, and then takes growing steps. */
+/** The search for an intact restore point tries this many consecutive points, and then skips in growing steps. */
 const ADJACENT_TRIES = 10
 
 export interface PointReader {
@@ -30,7 +30,10 @@ export function refusal(message: string, fix: string): MillraceError {
   return new MillraceError('REQUEST_REFUSED', message, { fix })
 }
 
-/** Leaves out those of an unrelated cluster whose snapshots the operator has moved away, as `checkOneHistory` advises. */
+/**
+ * Lists the restore points, except those of an unrelated cluster whose snapshots the operator has moved away (as
+ * `checkOneHistory` advises).
+ */
 export async function relatedPoints(bucket: Bucket): Promise<readonly ListedPoint[]> {
   const [points, snapshots] = await Promise.all([listPoints(bucket), bucket.snapshots()])
   return points.filter(({ owner }) => {
@@ -47,7 +50,10 @@ export async function listRestorePoints(bucket: Bucket): Promise<readonly PointL
   }))
 }
 
-/** The newest point that is not after `atMs`; -1 is no limit. An exact time selects its point, even if a clock was set back later. */
+/**
+ * Returns the newest restore point at or before `atMs` (-1 for no limit). An exact match always wins, even if a clock
+ * was later set back.
+ */
 export function choosePoint({ url }: Bucket, points: readonly ListedPoint[], atMs: number): ListedPoint {
   const chosen =
     points.findLast(({ takenMs }) => takenMs === atMs) ?? points.findLast(({ takenMs }) => atMs < 0 || takenMs <= atMs)
@@ -63,7 +69,7 @@ export function choosePoint({ url }: Bucket, points: readonly ListedPoint[], atM
   )
 }
 
-/** Refuses a point that cannot be read. */
+/** Reads a restore point, and rejects if it is unreadable. */
 export async function readPoint(reader: PointReader, listed: ListedPoint): Promise<RestorePoint> {
   reader.progress(`reading the restore point of ${isoTime(listed.takenMs)}`)
   try {
@@ -73,7 +79,7 @@ export async function readPoint(reader: PointReader, listed: ListedPoint): Promi
   }
 }
 
-/** The objects of a point that listings and manifests show to be missing or truncated. No records are read. */
+/** Finds a restore point's missing or truncated objects. Uses only listings and manifests, and reads no records. */
 export async function findDamage({ bucket, progress }: PointReader, point: RestorePoint): Promise<readonly string[]> {
   const tiered = point.logs.filter(({ head }) => head !== null)
   let done = 0
@@ -85,7 +91,7 @@ export async function findDamage({ bucket, progress }: PointReader, point: Resto
   return [...(await checkPoint(bucket, point)), ...problems.flat()]
 }
 
-/** A refusal that names an earlier point to use instead. */
+/** Builds the error for a damaged restore point, which suggests an earlier point to use instead. */
 export async function damagedPoint(
   reader: PointReader,
   point: ListedPoint,
@@ -110,7 +116,7 @@ async function intactPointBefore({ bucket, progress }: PointReader, damaged: Lis
   return null
 }
 
-/** Reads every record batch of a point, in packs and in the remote tier. */
+/** Verifies a restore point by reading all its record batches, from both packs and the remote tier. */
 export async function verifyPoint(reader: PointReader, atMs: number): Promise<BackupVerification> {
   const { bucket, progress } = reader
   const point = await readPoint(reader, choosePoint(bucket, await relatedPoints(bucket), atMs))
@@ -137,12 +143,12 @@ export async function verifyPoint(reader: PointReader, atMs: number): Promise<Ba
   return { pointAt: point.takenMs, partitions: logs.length, bytes, excludedTopics, damage }
 }
 
-/** In packs and in the remote tier. */
+/** Returns the total size of the logs, in packs and in the remote tier. */
 export function totalBytes(logs: readonly SavedLog[]): number {
   return logs.reduce((sum, log) => sum + tailBytes(log) + (log.head?.bytes ?? 0), 0)
 }
 
-/** An estimate of what the packs have from the tail offset on. The first extent may begin earlier. */
+/** Estimates a log's size in the packs from its tail offset on. The first extent may begin before that offset. */
 export function tailBytes({ bytes, tailOffset, extents: [first] }: SavedLog): number {
   if (first === undefined || first.baseOffset >= tailOffset) return bytes
   return bytes - Math.floor((first.bytes * (tailOffset - first.baseOffset)) / (first.endOffset - first.baseOffset))

@@ -7,13 +7,16 @@ import { CLOCK_SKEW_MS, type PlannedTopic, type RestorePlan } from './restore-pl
 import { tailBytes } from './restore-points.ts'
 import { groupInSteps } from './saved-state.ts'
 
-/** A group's offset as it is restored. `saved` is the one in the snapshot. */
+/** A group's restored offset. `saved` is the original offset in the snapshot. */
 export interface RestoredOffset extends SavedGroupOffset {
   readonly topic: string
   readonly saved: number
 }
 
-/** The offsets of the partitions that no restore point covers. Above the end, a consumer would reset its position or skip new records. */
+/**
+ * Returns the group offsets for partitions that no restore point covers, capped at the restored log end. With a higher
+ * offset, a consumer would reset its position or skip new records.
+ */
 export function restoredOffsets({ snapshot, topics }: RestorePlan): readonly RestoredOffset[] {
   const byId = new Map(topics.map((topic) => [topic.topicId, topic]))
   return snapshot.offsets.flatMap((row) => {

@@ -37,11 +37,14 @@ import { backUpAndDelete } from './topic-deletion.ts'
 import { undeleteTopic } from './undelete.ts'
 
 const RECORDS_PER_STEP = 500
-/** Members that joined before the restore began can no longer send heartbeats, so their sessions expire. */
+/**
+ * How long to wait for groups to become empty. Members that joined before the restore can no longer send heartbeats, so
+ * their sessions expire.
+ */
 const MEMBERS_LEAVE_SECONDS = 120
 const HAS_MEMBERS: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.NON_EMPTY_GROUP])
 
-/** One attempt of a `RestoreCluster` request. A restore continues what earlier attempts have done. */
+/** One attempt at a `RestoreCluster` request. It resumes the work of earlier attempts. */
 export class RestoreRun {
   progress = 'checking the cluster'
   readonly attempt: Uuid
@@ -86,7 +89,10 @@ export class RestoreRun {
     await this.client?.close({ timeoutMs: 0 })
   }
 
-  /** In the cluster that owns the bucket, this shows what its loss would cost now. */
+  /**
+   * Reports what a restore would do. On the cluster that owns the bucket, this shows what would be lost if the cluster
+   * failed now.
+   */
   private async dryRun(client: Client): Promise<RestoreReport> {
     const isOwner = this.node.tiering.ownership.state === 'owned'
     const plan = await this.plan(isOwner ? null : this.broker.image.tierOwner)
@@ -98,7 +104,7 @@ export class RestoreRun {
   private async restore(client: Client): Promise<RestoreReport> {
     const { broker, bucket } = this
     const takeover = await this.takeOver(client)
-    // Only now has the bucket stopped changing.
+    // Plan again after the takeover, because the old owner could change the bucket until then.
     const planned = await this.plan(broker.image.tierOwner)
     refuse(await this.damaged(planned))
     let plan = await this.restoreMetadata(await salvageTiers(this.context, planned))
@@ -106,11 +112,12 @@ export class RestoreRun {
     else plan = await this.restoreLogs(client, plan, plan.point)
     const offsets = restoredOffsets(plan)
     await this.restoreGroups(client, offsets)
-    // Before any client writes, the bucket must know the new leader epochs and producer IDs, or another restore would use them again.
+    // Save the new leader epochs and producer IDs to the bucket before any client writes. Otherwise another restore
+    // would reuse them.
     this.progress = 'saving a snapshot of the restored cluster'
     const owner = await takeover.confirm()
     const source = { broker, bucket, client }
-    // With the old end offsets, another restore can still report what is missing.
+    // Keep the old end offsets, so that another restore can still report what is missing.
     const state = { ...(await readState(source, { ...plan.snapshot, offsets })), ends: plan.snapshot.ends }
     await writeSnapshot(source, { owner, listed: await bucket.snapshots() }, state)
     const report = await bucket.runInTurns(buildReport(plan, { isDryRun: false }))
@@ -119,7 +126,7 @@ export class RestoreRun {
     return report
   }
 
-  /** Changes nothing until all checks have passed. */
+  /** Takes ownership of the bucket. Changes nothing until all checks have passed. */
   private async takeOver(client: Client): Promise<Takeover> {
     const { image, world } = this.broker
     refuse(await this.notEmpty(client))
@@ -133,7 +140,7 @@ export class RestoreRun {
       token,
       progress: (text) => (this.progress = text),
     })
-    // A cluster that still runs replaces manifests, which can look like damage.
+    // First check that the old cluster is gone. A running cluster replaces manifests, which can look like damage.
     if (!this.request.force) {
       await takeover.checkAbandoned()
       refuse(await this.damaged(plan))
@@ -144,7 +151,10 @@ export class RestoreRun {
     return takeover
   }
 
-  /** Returns the plan with the topics as they now are: those of an earlier attempt stay, even if a late write has changed the bucket since. */
+  /**
+   * Restores the metadata, and returns the plan updated with the actual topics. Topics from an earlier attempt are
+   * kept, even if a late write has since changed the bucket.
+   */
   private async restoreMetadata(plan: RestorePlan): Promise<RestorePlan> {
     const { image, world } = this.broker
     this.progress = 'restoring settings, users and ACLs'
@@ -174,7 +184,7 @@ export class RestoreRun {
     return { ...plan, topics }
   }
 
-  /** Returns the plan with the groups and schemas that the logs have brought back. */
+  /** Restores the logs, and returns the plan updated with the groups and schemas found in them. */
   private async restoreLogs(client: Client, plan: RestorePlan, point: RestorePoint): Promise<RestorePlan> {
     const { broker, bucket, context } = this
     const { allowMissing } = this.request
@@ -189,7 +199,10 @@ export class RestoreRun {
     return { ...plan, damage: [...plan.damage, ...skipped], snapshot: { ...plan.snapshot, offsets, schemas } }
   }
 
-  /** A transaction whose marker was in a missing object would block its consumers forever. Mirror topics get theirs from the source. */
+  /**
+   * Aborts transactions whose marker was in a missing object, since they would block consumers forever. Mirror topics
+   * get their markers from the source instead.
+   */
   private async abortHanging({ admin: { transactions } }: Client, { topics }: RestorePlan): Promise<void> {
     this.progress = 'aborting the transactions that have lost their markers'
     const all = topics
@@ -257,7 +270,10 @@ export class RestoreRun {
     await sendStep(this.broker.controller, { attempt: this.attempt, step: 'add', records: [], topics: [], ...step })
   }
 
-  /** The URL of the request is only compared. A client cannot make a broker open it. */
+  /**
+   * Checks the request's URL against the broker's own. The URL is never opened, so a client cannot direct the broker to
+   * another location.
+   */
   private checkLocation(): void {
     const own = storageLocation(brokerConfigValue(this.broker.config.properties, 'remote.log.storage.url'))
     const given = storageLocation(this.request.url.slice(0, 2000))

@@ -12,7 +12,10 @@ import {
 import type { PlannedPartition, PlannedTopic, RestorePlan } from './restore-plan.ts'
 import type { RestoreContext } from './restore-tasks.ts'
 
-/** Gives each damaged remote tier of a point a manifest of its intact segments, so that reads and uploads go on. */
+/**
+ * Writes a manifest of the intact segments for each damaged remote tier in the restore point, so that reads and uploads
+ * can continue.
+ */
 export async function salvageTiers(context: RestoreContext, plan: RestorePlan): Promise<RestorePlan> {
   if (plan.point === null || plan.damage.length === 0) return plan
   const topics: PlannedTopic[] = []
@@ -35,7 +38,7 @@ async function salvage(
   if (log === undefined || head === null || (await checkTier(bucket, partition, head)) === null) return planned
   const { version, startOffset } = head
   const segments = await intactSegments(bucket, partition, head)
-  // A segment that no manifest lists any more may be the only copy of its records.
+  // Record the segments that the new manifest omits, because they may hold the only copy of their records.
   const unlisted = { segments: Math.max(0, head.segments - segments.length), version: 0 }
   const last = segments.at(-1)
   if (last === undefined) return { ...planned, unlisted, head: { ...NO_TIER_HEAD, version, startOffset } }

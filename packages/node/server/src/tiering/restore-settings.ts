@@ -14,17 +14,17 @@ import { refusal } from './restore-points.ts'
 
 type Saved = Pick<ClusterSnapshot, 'image' | 'retention'>
 
-/** The dynamic settings of each single broker. */
+/** Returns each broker's own dynamic settings. */
 export function brokerOverrides(image: ClusterImage): readonly Properties[] {
   return Array.from(image.brokers.keys(), (id) => image.configs({ kind: 'broker', name: String(id) }))
 }
 
-/** A broker's properties under the cluster-wide settings. */
+/** Returns the broker's static settings, overridden by the cluster-wide dynamic settings. */
 export function clusterProperties({ image, config }: BrokerContext): Properties {
   return mergeLayers(image.configs({ kind: 'broker', name: '' }), config.properties)
 }
 
-/** The lost cluster's defaults for retention that some broker would not apply with these `properties` and `overrides`. */
+/** Returns the lost cluster's retention defaults that differ on at least one broker of the target. */
 export function changedDefaults(saved: Saved, properties: Properties, overrides: readonly Properties[]): Properties {
   const changed = Object.entries(saved.retention).flatMap(([name, common]): [string, string][] => {
     const resolve = (defaults: Properties): ReturnType<typeof topicConfigValue> =>
@@ -40,13 +40,13 @@ export function changedDefaults(saved: Saved, properties: Properties, overrides:
   return new Map(changed)
 }
 
-/** Orders the values of a retention setting. If brokers differed, the one that keeps most counts. */
+/** Ranks a retention value by how much it keeps. If brokers had different values, the one that keeps the most wins. */
 function keptAmount(value: string): number {
   if (value === 'compact' || Number(value) < 0) return Number.MAX_VALUE
   return Number(value) || 0
 }
 
-/** A topic's saved settings, and those of the old `defaults` that it relied on. */
+/** Returns a topic's saved settings, plus the old `defaults` that it relied on as explicit settings. */
 export function pinnedSettings(
   saved: Saved,
   topic: string,
@@ -65,7 +65,7 @@ export function withoutMirroring(settings: Properties): Properties {
   return new Map([...settings].filter(([name]) => !MIRROR_SETTINGS.includes(name)))
 }
 
-/** Throttles name the replicas that a topic had. */
+/** Removes the replication throttles, which refer to the topic's former replicas. */
 export function withoutThrottles(settings: Properties): Properties {
   return new Map([...settings].filter(([name]) => !name.endsWith('.throttled.replicas')))
 }
@@ -75,7 +75,10 @@ export function hasOlderBrokers(image: ClusterImage): boolean {
   return brokersWithout(image, 'restorePoints').length > 0
 }
 
-/** Those brokers would let clients write to the logs that are being loaded. */
+/**
+ * Throws if any broker runs a release without restore points, because it would let clients write to logs that are being
+ * loaded.
+ */
 export function checkUpgraded(image: ClusterImage): void {
   if (hasOlderBrokers(image))
     throw refusal('Some brokers run a release that cannot load restore points.', 'Upgrade all nodes first.')

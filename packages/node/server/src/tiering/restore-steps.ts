@@ -22,10 +22,11 @@ const PARTITIONS_PER_STEP = 500
 const TIMEOUT_MS = 30_000
 const TRIES = 3
 
-/** Resolves when this broker's image has the step. */
+/** Sends a restore step to the controller. Resolves once this broker's metadata image reflects it. */
 export async function sendStep(controller: ControllerLink, step: RestoreStep): Promise<void> {
   const { key, request, response } = RestoreMetadataApi
-  // The active controller may run Millrace 0.1. A finalized one converts the records.
+  // Use the old record form, because the active controller may run Millrace 0.1. In a finalized cluster, the controller
+  // converts the records.
   const encode = (records: readonly MetadataRecord[]): Uint8Array => encodeBatch(records.map(settingForm))
   const topics = step.topics.map((topic) => ({ ...topic, records: encode(topic.records) }))
   const body = encodeToBytes(request, 0, { ...step, records: encode(step.records), topics })
@@ -54,7 +55,10 @@ export async function sendStep(controller: ControllerLink, step: RestoreStep): P
   }
 }
 
-/** The topics of each step. A topic is never divided, so its partitions never exist without their heads. */
+/**
+ * Groups the topics into restore steps. A topic is never split across steps, so its partitions never exist without
+ * their tier heads.
+ */
 export function* topicSteps(plan: RestorePlan): Iterable<readonly RestoredTopic[]> {
   const { topics } = plan
   let step: RestoredTopic[] = []
@@ -69,7 +73,7 @@ export function* topicSteps(plan: RestorePlan): Iterable<readonly RestoredTopic[
   }
 }
 
-/** `gap` is how far its leader epochs continue above those of the `lost` metadata. */
+/** Builds the metadata of a restored topic. Its leader epochs start `gap` above those in the `lost` metadata. */
 export function restoredTopic(
   { topic: name, topicId, replicationFactor, settings, partitions, abandonedPartitions = [] }: PlannedTopic,
   lost: ClusterImage,
@@ -87,8 +91,9 @@ export function restoredTopic(
     if (unlisted.segments > 0) holds.push({ belowEpoch: leaderEpoch, aboveVersion: unlisted.version })
     if (holds.length > 0) records.push(holdsRecord(topicId, partition, holds))
   }
-  // If such a partition is added again, its versions must be above those in its prefix. Otherwise sweeps remove what later points need, and
-  // another restore adopts the abandoned records. The leader epoch is a number in this owner's range.
+  // Give each abandoned partition an empty tier head, with a version in this owner's range (the leader epoch). If the
+  // partition is added again, its versions then exceed those of its old objects. Otherwise sweeps would delete objects
+  // that later restore points need, and another restore would adopt the abandoned records.
   for (const partition of abandonedPartitions)
     records.push({ name: 'tierHead', value: { ...NO_TIER_HEAD, topicId, partition, version: leaderEpoch } })
   return { topicId, name, partitions: partitions.length, replicationFactor, leaderEpoch, records }

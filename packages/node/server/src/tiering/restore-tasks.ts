@@ -17,15 +17,15 @@ const Response = message({
   name: 'RestoreTaskResponse',
   fields: { done: array(int32), bytes: int64, steps: int64, damage: array(string), failure: nullableString },
 })
-/** Has a broker continue its part of a task, and returns its `WorkerStatus`. */
+/** Asks a broker to continue its part of a restore task. The response is its `WorkerStatus`. */
 const RestoreTaskApi = api(Request, Response)
 
 const POLL_MS = 50
-/** A worker stops if nobody has asked for it for this long. */
+/** A worker stops if it has not been polled for this long. */
 const ABANDONED_US = 30_000_000
 const STALLED_SECONDS = 180
 
-/** The parts of restores that this broker does for the partitions that it leads. */
+/** Runs this broker's share of each restore: the work for the partitions that it leads. */
 export class RestoreWorkers {
   private readonly node: TieringNode
   private readonly running = new Map<string, { readonly worker: RestoreWorker; readonly expiry: Timer }>()
@@ -61,16 +61,16 @@ export class RestoreWorkers {
   }
 }
 
-/** One attempt of a request, in the broker that got it. */
+/** The context of one restore attempt, on the broker that received the request. */
 export interface RestoreContext {
   readonly node: TieringNode
-  /** Closing it cancels the attempt. */
+  /** Closing this bucket cancels the attempt. */
   readonly bucket: Bucket
   readonly attempt: Uuid
   readonly progress: (text: string) => void
 }
 
-/** Resolves when the leaders of all partitions have done the task, with the damage that they have skipped. */
+/** Runs a task on the leaders of all partitions. Resolves with descriptions of the damage that they skipped. */
 export async function runTask(
   context: RestoreContext,
   point: RestorePoint,
@@ -106,7 +106,7 @@ export async function runTask(
   }
 }
 
-/** Leaves out the brokers that do not respond. Their partitions get other leaders. */
+/** Polls the brokers' workers. Unresponsive brokers are omitted, since their partitions will get new leaders. */
 async function pollWorkers(
   { node: { broker }, attempt }: RestoreContext,
   task: RestoreTask,

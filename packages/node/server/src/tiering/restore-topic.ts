@@ -102,7 +102,10 @@ function replayNote({ topic }: Source, name: string): string {
     : replay
 }
 
-/** A copy must not deliver old records unasked, because their consumers may have handled them since the point. */
+/**
+ * Returns a note on how to restore the topic's scheduled records. They are not restored automatically, because
+ * consumers may have handled them since the restore point.
+ */
 function scheduleNotes({ point, topic }: Source, name: string): readonly string[] {
   const schedule = point.image.topicByName(scheduleTopic(topic.name))
   if (!point.logs.some((log) => log.topicId === schedule?.id && log.endOffset > log.startOffset)) return []
@@ -112,7 +115,7 @@ function scheduleNotes({ point, topic }: Source, name: string): readonly string[
   ]
 }
 
-/** The points in which to look for the topic, the newest first. */
+/** Returns the restore points to search for the topic, newest first. */
 async function candidatePoints(
   { node, bucket }: RestoreContext,
   { topic, newName, atMs }: RestoreClusterRequest,

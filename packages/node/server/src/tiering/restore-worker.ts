@@ -30,21 +30,26 @@ const COORDINATED = [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC]
 
 /** Work for the leader of each partition. */
 export interface RestoreTask {
-  /** `load` writes all logs of the point, and `fence` then removes the lost cluster's clients. `copy` writes one topic into another. */
+  /**
+   * `load` writes all logs of the restore point. `fence` then removes the lost cluster's clients. `copy` restores one
+   * topic into a new one.
+   */
   readonly kind: 'load' | 'fence' | 'copy'
-  /** Its key. */
+  /** The restore point's key in the bucket. */
   readonly point: string
-  /** The topics of a copy. An undelete loads the one topic that both name. They are zero for a whole cluster. */
+  /**
+   * The IDs of the source and target topics. They are equal for an undelete, and zero when restoring a whole cluster.
+   */
   readonly sourceId: Uuid
   readonly targetId: Uuid
   readonly allowMissing: boolean
 }
 
 export interface WorkerStatus {
-  /** The indexes in `taskLogs` of the partitions that this broker leads, and whose result is committed. */
+  /** The partitions that this broker leads and has finished and committed, as indexes into `taskLogs`. */
   done: readonly number[]
   bytes: number
-  /** Increases while the work advances. */
+  /** A counter that increases whenever the worker makes progress. */
   steps: number
   damage: string[]
   failure: string | null
@@ -66,14 +71,17 @@ export function taskLogs({ image, logs }: RestorePoint, { kind, sourceId }: Rest
   })
 }
 
-/** One broker's part of a task. Each pass begins with what the logs and coordinators have, so any broker can continue after any other. */
+/**
+ * Does one broker's part of a restore task. Each pass starts from the current state of the logs and coordinators, so
+ * any broker can take over from another.
+ */
 export class RestoreWorker {
   private readonly broker: BrokerContext
   private readonly tiering: BrokerTiering
   private readonly bucket: Bucket
   private readonly task: RestoreTask
   private readonly status: WorkerStatus = { done: [], bytes: 0, steps: 0, damage: [], failure: null }
-  /** The replicas that have got all the producer state that their remote tier can give. */
+  /** The replicas whose producer state has been recovered from the remote tier, as far as possible. */
   private readonly inherited = new WeakSet<Replica>()
   private point: RestorePoint | null = null
   private isBusy = false
@@ -141,7 +149,10 @@ export class RestoreWorker {
     throw new MillraceError('REQUEST_REFUSED', `${this.bucket.url} does not have ${this.task.point}.`)
   }
 
-  /** Null while some of them are being created. Logs share packs, so a pass for a part of them would download those twice. */
+  /**
+   * Returns the task's logs that this broker leads, or null while any is still being created. Logs share packs, so
+   * loading only some of them would download packs twice.
+   */
   private async findLeaderLogs(point: RestorePoint): Promise<readonly LeaderLog[] | null> {
     const { image, replicas, config } = this.broker
     const led: LeaderLog[] = []
@@ -150,7 +161,7 @@ export class RestoreWorker {
       const topicId = this.task.kind === 'copy' ? this.task.targetId : log.topicId
       const partition = image.partition(topicId, log.partition)
       if (partition === null || replicas.isCreatingLeader(topicId, log.partition)) return null
-      // The topic may have been deleted, and undeleted from another point.
+      // Stop if the topic has since been deleted, and undeleted from another restore point.
       if ((topicSource(image, topicId) ?? this.task).point !== this.task.point) return null
       if (partition.leader !== config.nodeId) continue
       const replica = replicas.findById(topicId, log.partition)
@@ -162,7 +173,7 @@ export class RestoreWorker {
   private async fence(led: readonly LeaderLog[]): Promise<void> {
     const done: number[] = []
     for (const [topic, logs] of Map.groupBy(led, ({ replica }) => replica.topic)) {
-      // The coordinator has these partitions, and all that it has decided for them is committed.
+      // A partition is settled once the coordinator has loaded it and all its writes are committed.
       const settled = logs.filter(
         ({ replica }) => !replica.copied.isLoading && replica.latestOffset(-1, 0).offset === replica.copied.endOffset,
       )
@@ -177,7 +188,7 @@ export class RestoreWorker {
     return log.head !== null && replica.copied.isLoading && replica.copied.isBlank && !this.inherited.has(replica)
   }
 
-  /** A damaged segment does not keep the rest of the topic from coming back. */
+  /** Recovers a log's producer state from the remote tier. A damaged segment does not fail the undelete. */
   private async inheritProducers(point: RestorePoint, { log, replica }: LeaderLog): Promise<void> {
     const state = await readTieredProducers(this.bucket, point, log, (bytes) => {
       this.status.steps++
@@ -207,7 +218,7 @@ export class RestoreWorker {
     for (const [log, writer] of writers) await this.copyTier(point, log, writer)
     let filters: ReadonlyMap<SavedLog, (batch: Uint8Array) => Uint8Array> | undefined
     for await (const { log, batches, writer } of this.readRest(point, writers)) {
-      // Only a topic with transactions is read twice.
+      // Scan for uncommitted transactions only when needed, so that topics without transactions are read just once.
       if (filters === undefined && batches.some((batch) => isTransactional(batch, 0))) {
         const uncommitted = await findUncommitted(point, [...writers.keys()], (logs) => this.read(point, logs))
         filters = new Map(Array.from(uncommitted, ([one, ranges]) => [one, committedOnly(ranges)]))
@@ -228,7 +239,10 @@ export class RestoreWorker {
     }
   }
 
-  /** Keeps a copy within the download rate, and behind its own uploads: a disk has room only for the local retention. */
+  /**
+   * Throttles a topic restore to the download rate limit, and waits for the new topic's uploads. The disk has room only
+   * for the local retention.
+   */
   private async pace({ partition }: SavedLog, bytes: number): Promise<void> {
     const { tiering, bucket, status } = this
     while (tiering.backlog({ topicId: this.task.targetId, partition }).pendingSegments > MAX_PENDING_SEGMENTS) {
@@ -239,7 +253,7 @@ export class RestoreWorker {
     for (; !tiering.reads.reader.admitDownload(bytes); status.steps++) await bucket.sleep(PACE_MS)
   }
 
-  /** Reads the extents that the logs lack. */
+  /** Reads the saved extents that have not been written to the logs yet. */
   private async *readRest(
     point: RestorePoint,
     writers: ReadonlyMap<SavedLog, LogWriter>,

@@ -24,13 +24,16 @@ interface StateSource {
   readonly bucket: Pick<Bucket, 'runInTurns'>
 }
 
-/** The value of a setting in topics that do not have their own. */
+/** Returns the value of a setting for topics that do not override it. */
 export function topicDefault(name: string, image: ClusterImage, properties: Properties): string {
   const defaults = mergeLayers(image.configs({ kind: 'broker', name: '' }), properties)
   return topicConfigValue(TOPIC_KEYS.get(name) as ConfigKey, new Map(), defaults).value
 }
 
-/** Reads what is not in the metadata. Whatever cannot be read now is taken from `before`, with the time at which it was read. */
+/**
+ * Reads the cluster state that is not part of the metadata. Anything unreadable is carried over from `before`, with its
+ * original timestamp.
+ */
 export async function readState(source: StateSource, before: SavedState): Promise<Omit<SavedState, 'takenMs'>> {
   const { image, config } = source.broker
   const [groups, ends, schemas] = await Promise.all([
@@ -52,7 +55,7 @@ async function readEnds({ broker, client, bucket }: StateSource, before: SavedSt
   const ends: SavedOffset[] = []
   for (const chunk of toChunks(allPartitions(topics), PARTITIONS_PER_CALL)) {
     const readMs = broker.world.clock.wallMs()
-    // One leader that does not respond must not hide the offsets of the others.
+    // Query each leader separately, so that an unresponsive one does not hide the others' offsets.
     const each = Array.from(Map.groupBy(chunk, ({ leader }) => leader).values(), async (led) => {
       const found = await client.admin
         .partitionOffsets(
@@ -76,12 +79,15 @@ function* allPartitions(topics: readonly TopicImage[]): Iterable<PartitionImage>
   for (const { partitions } of topics) yield* partitions
 }
 
-/** A listing silently omits the groups of a missing coordinator. So a known group is dropped only when its coordinator says that it has no offsets. */
+/**
+ * Reads the offsets of all groups. Listings silently omit the groups of an unavailable coordinator, so a known group is
+ * dropped only when its coordinator confirms that it has no offsets.
+ */
 async function readGroups(source: StateSource, before: SavedState): Promise<Pick<SavedState, 'offsets' | 'groupsMs'>> {
   const { broker, client, bucket } = source
   const startedMs = broker.world.clock.wallMs()
   const homes = broker.image.topicByName(OFFSETS_TOPIC)?.partitions
-  // Asking for a group would create the topic.
+  // Stop if `__consumer_offsets` does not exist, because a request for a group would create it.
   if (homes === undefined) return { offsets: [], groupsMs: startedMs }
   const known = await bucket.runInTurns(groupInSteps(before.offsets, ({ group }) => group))
   const listed = await client.admin.groups.list().catch(() => null)
@@ -98,7 +104,7 @@ async function readGroups(source: StateSource, before: SavedState): Promise<Pick
   return { offsets, groupsMs: isComplete ? startedMs : before.groupsMs }
 }
 
-/** Leaves out the groups that cannot be read. */
+/** Fetches the groups' offsets, omitting groups that cannot be read. */
 async function fetchOffsets(
   { broker, client }: StateSource,
   { groups, isShare }: { readonly groups: readonly string[]; readonly isShare: boolean },
@@ -141,7 +147,7 @@ async function readSchemas({ broker, client }: StateSource): Promise<Pick<SavedS
   return { schemas, schemasMs }
 }
 
-/** `Map.groupBy` in steps. */
+/** Like `Map.groupBy`, but yields between steps. */
 export function* groupInSteps<T>(
   rows: readonly T[],
   keyOf: (row: T) => string,

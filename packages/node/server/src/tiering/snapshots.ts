@@ -17,10 +17,10 @@ import type { NodeCluster } from '../cluster/node-cluster.ts'
 import { readState } from './saved-state.ts'
 
 const KEPT_SNAPSHOTS = 5
-/** A change waits at most this long for its snapshot, unless snapshots are slow. */
+/** How often to check for changes that need a new snapshot, unless snapshots are slow. */
 const CHECK_MS = 5000
 const SHUTDOWN_MS = 5000
-/** Short, because what cannot be read is carried over. */
+/** The retry timeout is short, because unreadable state is carried over from the previous snapshot. */
 const CLIENT = { clientId: 'cluster-snapshots', retryTimeoutMs: 1500, requestTimeoutMs: 10_000 }
 
 export interface TieringNode {
@@ -47,10 +47,13 @@ export async function writeSnapshot(
   return { key, state }
 }
 
-/** Takes the cluster's snapshots while this node is the active broker with the lowest ID. Two writers at a time do no harm. */
+/**
+ * Takes the cluster's snapshots while this node is the active broker with the lowest ID. It is harmless if two nodes do
+ * so at once.
+ */
 export class Snapshots {
   failures = 0
-  /** Of the last attempt. */
+  /** The error of the last attempt, or null if it succeeded. */
   failure: string | null = null
   private readonly node: TieringNode
   private readonly broker: BrokerContext
@@ -58,7 +61,7 @@ export class Snapshots {
   private readonly intervalMs: number
   private client: Client | null = null
   private last: Written | null = null
-  /** What the last snapshot has of the things whose change calls for a new one. */
+  /** The values, as of the last snapshot, that trigger a new snapshot when they change. */
   private marks: readonly unknown[] = []
   private dueUs = 0
   private writerSinceMs: number | null = null
@@ -72,7 +75,10 @@ export class Snapshots {
     this.intervalMs = Number(brokerConfigValue(this.broker.config.properties, 'remote.log.snapshot.interval.ms'))
   }
 
-  /** The age of the oldest part of the last snapshot, or for how long this node has failed to take one. Null on other nodes. */
+  /**
+   * The age of the oldest data in the last snapshot or, without a snapshot, how long this node has been trying to take
+   * one. Null if this node is not the snapshot writer.
+   */
   get ageMs(): number | null {
     if (this.writerSinceMs === null) return null
     const { groupsMs, schemasMs } = this.last?.state ?? NOTHING_SAVED
@@ -80,7 +86,7 @@ export class Snapshots {
   }
 
   start(): void {
-    // It ends when the bucket is closed.
+    // The loop ends by rejecting when the bucket is closed.
     this.run().catch(() => undefined)
   }
 
@@ -97,9 +103,10 @@ export class Snapshots {
     while (!this.isStopping) {
       const startedUs = clock.monotonicUs()
       await (this.polling = this.poll())
-      // The first confirmation of the ownership is usually a moment away.
+      // Check again soon while bucket ownership is unconfirmed, since that usually takes only a moment.
       const pauseMs = this.node.tiering.ownership.owner === null ? CHECK_MS / 20 : CHECK_MS
-      // A large cluster that changes all the time spends at most a quarter of it on snapshots.
+      // Pause for three times as long as the snapshot took, so that a large, busy cluster spends at most a quarter of
+      // its time on snapshots.
       await this.bucket.sleep(
         Math.min(this.intervalMs, Math.max(pauseMs, (3 * (clock.monotonicUs() - startedUs)) / 1000)),
       )
@@ -120,7 +127,7 @@ export class Snapshots {
       ]
       const hasChanged = marks.length !== this.marks.length || marks.some((mark, at) => mark !== this.marks[at])
       if (!hasChanged && this.last !== null && !this.isStopping && world.clock.monotonicUs() < this.dueUs) return
-      // The snapshots of an unrelated cluster may have been copied here. They are neither continued nor removed.
+      // Ignore any snapshots that were copied here from an unrelated cluster: neither build on them nor delete them.
       const listed = (await this.bucket.snapshots()).filter(
         (one) => one.owner.token === owner.token || one.owner.counter < owner.counter,
       )
@@ -149,7 +156,10 @@ export class Snapshots {
     this.dueUs = clock.monotonicUs() + (isComplete ? this.intervalMs : this.intervalMs / 10) * 1000
   }
 
-  /** A broker that has lost the controller has stale metadata, which must not become the newest snapshot. */
+  /**
+   * Whether this node should write the snapshots. A broker that has lost contact with the controller must not, because
+   * its metadata is stale.
+   */
   private get isWriter(): boolean {
     const { image, config } = this.broker
     const active = [...image.brokers.values()].filter(({ fenced, shuttingDown }) => !fenced && !shuttingDown)

@@ -1,4 +1,4 @@
-// What the broker that deletes or undeletes a topic asks of its leaders and of the coordinators of its groups.
+// The calls that a broker makes to partition leaders and group coordinators while it deletes or undeletes a topic.
 import { ErrorCode, exponentialBackoff, MillraceError, type Uuid } from '@millrace/base'
 import type { Broker, BrokerContext, Replica } from '@millrace/broker'
 import { bytes, message, string } from '@millrace/codec'
@@ -17,7 +17,7 @@ const TopicCallApi = api(
 const POLL_MS = { first: 50, max: 400 }
 const DEADLINE_MS = 60_000
 
-/** What has become of a transaction that was open at the restore point. */
+/** The outcome of a transaction that was open at the restore point. */
 export interface TransactionOutcome {
   readonly producerId: number
   readonly producerEpoch: number
@@ -25,9 +25,9 @@ export interface TransactionOutcome {
 }
 
 interface Drained {
-  /** The partitions that this broker leads, and in which everything that they have accepted is committed. */
+  /** The partitions that this broker leads in which all accepted writes are committed. */
   readonly partitions: readonly number[]
-  /** Whether transactions are open, or members of queues hold records. */
+  /** Whether any transaction is open, or any share group member holds acquired records. */
   readonly isBusy: boolean
   /** Whether members of consumer groups have partitions of the topic, and so may have offsets to commit. */
   readonly hasConsumers: boolean
@@ -53,7 +53,7 @@ export function serveTopicCalls({ requests, context }: Broker): void {
   })
 }
 
-/** Calls all brokers that are not fenced, and leaves out those that do not respond. */
+/** Calls all unfenced brokers, and returns the results of those that respond. */
 export async function callBrokers<M extends Method>(
   { node: { broker } }: RestoreContext,
   method: M,
@@ -90,7 +90,8 @@ export async function repeat<T>(
 function drain(broker: BrokerContext, { topicId, attempt }: { topicId: Uuid; attempt: Uuid }): Drained {
   const { image, groups, sharePartitions } = broker
   const { name, partitions = [] } = image.topics.get(topicId) ?? {}
-  // A broker that is behind may still have the topic closed for an earlier attempt, and would open it again.
+  // Check that this broker has seen the current attempt. If it lags, the topic may be closed only for an earlier
+  // attempt, and would briefly reopen.
   const isCurrent = [...image.table('topicDeletion').values()].some((row) => row.attempt === attempt)
   const led = partitions.flatMap(({ partition }) => findLeader(broker, topicId, partition) ?? [])
   const isDrained = ({ copied, produced }: Replica): boolean =>
@@ -103,7 +104,10 @@ function drain(broker: BrokerContext, { topicId, attempt }: { topicId: Uuid; att
   }
 }
 
-/** Appends what the loaded logs lack after the point. Returns the partitions in which all of that is committed. */
+/**
+ * Completes the loaded logs with the transaction markers and offset gaps from after the restore point. Returns the
+ * partitions in which these are committed.
+ */
 function complete(broker: BrokerContext, { topicId, incarnation, transactions, ends }: Completion): number[] {
   const { image, world } = broker
   if (topicIncarnation(image, topicId) !== incarnation) return []
@@ -139,7 +143,8 @@ function restoreGroup(
   { incarnation, ...positions }: Omit<RestorePositions, 'kind' | 'reply'> & { readonly incarnation: number },
 ): Promise<ErrorCode> {
   return new Promise((resolve) => {
-    // A broker that has not seen the deletion yet would remove the positions when it does.
+    // Refuse until this broker has seen the undelete. Otherwise it would remove the restored positions when it applies
+    // the earlier deletion.
     if (topicIncarnation(image, positions.topicId) !== incarnation) return resolve(ErrorCode.UNKNOWN_TOPIC_ID)
     groups.submit<{ readonly error: ErrorCode }>({
       groupId: positions.groupId,

@@ -1,4 +1,4 @@
-// A deletion that loses nothing: the topic is closed, a restore point is taken, and then the topic is deleted.
+// Deletes a topic recoverably: closes it, takes a restore point, and then deletes it.
 import { deletedWith, MillraceError, type Uuid } from '@millrace/base'
 import type { Backups, BrokerContext } from '@millrace/broker'
 import type { DeletionReport } from '@millrace/client'
@@ -19,9 +19,9 @@ import type { RestoreContext } from './restore-tasks.ts'
 import type { TieringNode } from './snapshots.ts'
 import { callBrokers, repeat } from './topic-calls.ts'
 
-/** Consumers commit every five seconds by default. */
+/** How long to wait for consumers to commit their offsets, which they do every five seconds by default. */
 const COMMIT_WAIT_MS = 6000
-/** Jobs and transactions that take longer are not waited for. */
+/** The maximum wait for share group jobs and open transactions to finish. */
 const BUSY_WAIT_MS = 10_000
 const MINUTE_MS = 60_000
 const MAX_POINT_MINUTES = 30
@@ -31,8 +31,11 @@ type Point = Pick<ListedPoint, 'key' | 'takenMs'>
 type Target = Pick<TopicImage, 'id' | 'name'> & { readonly incarnation: number }
 
 /**
- * Resolves with a problem, and leaves the topic as it was, if it cannot get a last restore point. A script then deletes
- * the name without one. So this rejects if the name no longer means the same topic, or if the point was taken.
+ * Takes a final restore point, and deletes the topic.
+ *
+ * If no point can be taken, it leaves the topic unchanged and resolves with the problem, and a script then deletes the
+ * topic by name. To prevent that, it rejects instead if the name now refers to another topic, or if it fails after
+ * taking the point.
  */
 export async function backUpAndDelete(
   context: RestoreContext,
@@ -66,18 +69,24 @@ export async function backUpAndDelete(
   return { name, pointAt, hasBucket: true, problem: null }
 }
 
-/** Reopens the topic. If it turns out to be deleted with a restore point, this resolves with the time of that point. */
+/**
+ * Abandons a deletion and reopens the topic. If the topic turns out to be deleted already, resolves with the time of
+ * its final restore point.
+ */
 async function abandon({ node, bucket, attempt }: RestoreContext, topicId: Uuid): Promise<number | undefined> {
   const { image } = node.broker.context
-  // This rejects if the broker is stopping. Another one then reopens the topic.
+  // This rejects if the broker is stopping, in which case another broker reopens the topic.
   await bucket.sleep(0)
   await reopen(node.broker.context, topicId, attempt)
-  // A deletion whose response was lost has either happened by now, or is fenced.
+  // If the response to the deletion was lost, the deletion has by now either happened or been fenced.
   const key = image.topics.has(topicId) ? null : (image.table('topicDeletion').get(topicId)?.point ?? null)
   return key === null ? undefined : (await listPoints(bucket)).find((point) => point.key === key)?.takenMs
 }
 
-/** The client was authorized for the name. A slow attempt must not delete a topic that was undeleted meanwhile. */
+/**
+ * Throws unless the name still refers to the same topic and incarnation. The client was authorized by name, and a slow
+ * attempt must not delete a topic that has since been undeleted.
+ */
 function checkSameTopic(image: ClusterImage, { id, name, incarnation }: Target): void {
   if (image.topicByName(name)?.id === id && topicIncarnation(image, id) === incarnation) return
   throw refusal(
@@ -94,7 +103,8 @@ async function closeAndBackUp(context: RestoreContext, target: Target): Promise<
   const { attempt, bucket } = context
   const { image, controller } = context.node.broker.context
   const { id, name } = target
-  // After this point the next one is quick, and a bucket that is down closes no topic.
+  // Take a first restore point before closing the topic. This makes the final one quick, and leaves the topic open if
+  // the bucket is down.
   await takePoint(context)
   const [oldest] = await listPoints(bucket)
   const expired = [...image.table('topicDeletion')].flatMap(([topicId, { point }]) =>
@@ -113,7 +123,7 @@ async function closeAndBackUp(context: RestoreContext, target: Target): Promise<
   return takePoint(context)
 }
 
-/** Waits until the logs stand still, and gives applications time to finish the records that they hold. */
+/** Waits until the topic's logs stop growing, and gives applications time to finish the records that they hold. */
 async function drain(context: RestoreContext, { id: topicId, name, partitions }: TopicImage): Promise<void> {
   const { clock } = context.node.broker.context.world
   const beganUs = clock.monotonicUs()
@@ -127,7 +137,10 @@ async function drain(context: RestoreContext, { id: topicId, name, partitions }:
   })
 }
 
-/** Waits for as long as the upload advances, because a large backlog is no reason to lose records. */
+/**
+ * Takes a restore point. Waits as long as the upload makes progress, so that a large backlog does not cause records to
+ * be lost.
+ */
 async function takePoint({ node, bucket, progress }: RestoreContext): Promise<Point> {
   let latest = 'taking a restore point'
   progress(latest)
@@ -146,7 +159,7 @@ function reopen({ controller }: BrokerContext, topicId: Uuid, attempt: Uuid): Pr
   return sendStep(controller, { attempt, step: 'reopen', records, topics: [] })
 }
 
-/** Reopens the topics whose deletion no broker is working on any more. */
+/** Reopens topics that were closed for a deletion that has since been abandoned. */
 export class ClosedTopics {
   private readonly broker: BrokerContext
   private readonly bucket: Bucket
@@ -159,7 +172,7 @@ export class ClosedTopics {
   }
 
   start(): void {
-    // It ends when the bucket is closed.
+    // The loop ends by rejecting when the bucket is closed.
     this.run().catch(() => undefined)
   }
 

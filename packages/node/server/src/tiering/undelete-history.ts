@@ -36,8 +36,8 @@ interface Cursor<R extends Replay = Replay> {
 }
 
 /**
- * Replays the coordinators' logs: from the point, then from its successor, then from their leaders. The successor has
- * the time of the deletion, which compaction may have removed from the logs since.
+ * Replays the coordinators' logs from the restore point, then from the next restore point, then from the live leaders.
+ * The next point covers the time of the deletion, whose records compaction may since have removed from the live logs.
  */
 export async function readHistory(
   context: UndeleteContext,
@@ -84,7 +84,10 @@ class HistoryReader {
       await this.replay(this.cursors.get(partitionIdKey(log)) as Cursor, batches, when)
   }
 
-  /** Reads what is committed now, and waits for the transactions that commit offsets of the deleted topics. */
+  /**
+   * Reads the committed records from the partition's leader, and waits for open transactions that commit offsets for
+   * the deleted topics.
+   */
   async readLeader(cursor: Cursor): Promise<void> {
     const { context } = this
     const { topic, topicId, partition } = cursor.partition

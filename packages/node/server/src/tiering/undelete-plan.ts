@@ -33,15 +33,15 @@ import { restoredTopic } from './restore-steps.ts'
 import type { RestoreContext } from './restore-tasks.ts'
 
 interface Source {
-  /** The newest point that has the topic. */
+  /** The newest restore point that contains the topic. */
   readonly point: RestorePoint
   readonly successor: RestorePoint | null
   readonly topic: TopicImage
 }
 
-/** What an undelete will create, or has begun to fill. Making it changes nothing. */
+/** A description of what an undelete will create or resume. Planning has no side effects. */
 export interface UndeletePlan extends Source {
-  /** The topic and its missing companions. */
+  /** The topic, and the companion topics that were deleted with it. */
   readonly topics: readonly RestoredTopic[]
   readonly notes: readonly string[]
 }
@@ -54,7 +54,7 @@ export async function planUndelete(context: RestoreContext, request: RestoreClus
   const family = [topic, ...missingCompanions(image, source)]
   await checkIntact(context, source, family)
   const notes: string[] = []
-  // An earlier undelete from the same point has used the next range already.
+  // Skip the leader epochs that an earlier undelete from the same restore point has used.
   const used = family.map(({ id, partitions }) => topicIncarnation(image, id) - (partitions[0]?.leaderEpoch ?? 0))
   const gap = Math.max(0, ...used) + UNDELETE_GAP
   const defaults = changedDefaults(point, clusterProperties(broker), brokerOverrides(image))
@@ -81,7 +81,8 @@ async function findSource(context: RestoreContext, { topic: name, atMs }: Restor
       `Topic ${name} is being undeleted with ${begun.topic}.`,
       `Run: millrace topic undelete ${begun.topic}`,
     )
-  // The logs of the coordinators continue only the points of this cluster.
+  // Use only this cluster's restore points, because the coordinators' current logs do not continue those of an earlier
+  // owner.
   const points = (await relatedPoints(bucket)).filter(({ owner }) => owner.token === image.tierOwner)
   const chosen = atMs < 0 ? null : await readPoint(context, choosePoint(bucket, points, atMs))
   const isWanted = ({ id }: TopicImage, point: RestorePoint): boolean => {
@@ -89,7 +90,8 @@ async function findSource(context: RestoreContext, { topic: name, atMs }: Restor
     if (id === present?.id || topicSource(point.image, id) !== null) return false
     return chosen === null || id === chosen.image.topicByName(name)?.id
   }
-  // A text describes a damaged point. It matters only next to the deletion, where it may be the last with the topic.
+  // A string here describes a damaged restore point. Damage matters only next to the deletion, where that point may be
+  // the last one with the topic.
   let successor: RestorePoint | string | null = null
   for (const listed of points.toReversed()) {
     context.progress(`reading the restore point of ${isoTime(listed.takenMs)}`)
@@ -145,7 +147,10 @@ function notDeleted(name: string): MillraceError {
   )
 }
 
-/** A command that is repeated after its success must not advise replacing the topic that it has brought back. */
+/**
+ * Returns the error for repeating a successful undelete. It must not advise replacing the topic that was just brought
+ * back.
+ */
 function alreadyUndeleted(name: string, { takenMs }: RestorePoint): MillraceError {
   return refusal(
     `Topic ${name} has been undeleted already.`,
@@ -161,7 +166,9 @@ function nameTaken(name: string, { takenMs }: RestorePoint): MillraceError {
   )
 }
 
-/** The topic would otherwise come back without its scheduled records. */
+/**
+ * Throws if a companion topic's name is taken, because the topic would then come back without its scheduled records.
+ */
 function checkCompanionsFree(image: ClusterImage, name: string, point: RestorePoint): void {
   for (const companion of deletedWith(name)) {
     const [saved, present] = [point.image.topicByName(companion), image.topicByName(companion)]
@@ -173,7 +180,7 @@ function checkCompanionsFree(image: ClusterImage, name: string, point: RestorePo
   }
 }
 
-/** The companions that were deleted too. An attempt that continues an earlier one has the same. */
+/** Returns the companion topics that were also deleted. A resumed attempt gets the same list. */
 function missingCompanions(image: ClusterImage, { point, topic }: Source): TopicImage[] {
   const isMissing = ({ id, name }: TopicImage): boolean =>
     topicSource(image, image.topicByName(name)?.id ?? '')?.point === point.key

@@ -1,5 +1,6 @@
-// Finds the last positions in deleted topics, and the outcomes of their open transactions, in the coordinators' logs.
-// Those logs go on after the restore point. What groups have finished by the deletion must not run again.
+// Replays the coordinators' logs to find the groups' last positions in deleted topics, and the outcomes of open
+// transactions. The replay continues past the restore point, so that records finished before the deletion are not
+// processed again.
 import { getOrInsert, scheduleTarget, type Uuid, ZERO_UUID } from '@millrace/base'
 import {
   decodeSnapshotRecord,
@@ -23,7 +24,7 @@ import type { TransactionOutcome } from './topic-calls.ts'
 /** The IDs of the deleted topics, by name. */
 export type DeletedTopics = ReadonlyMap<string, Uuid>
 
-/** Follows one partition of an internal topic. */
+/** Replays one partition of an internal topic. */
 export interface Replay {
   add(batch: Uint8Array, when: { readonly isAfterPoint: boolean }): void
   /** Whether the result depends on a transaction that is still open in a log with this last stable offset. */
@@ -33,13 +34,15 @@ export interface Replay {
 export type GroupOffset = SharePartitionKey & RestoredOffset
 export type QueueState = SharePartitionKey & ShareState
 
-/** A record of `__consumer_offsets`. Of two commits the later record counts, whenever its transaction has ended. */
+/**
+ * An offset commit in `__consumer_offsets`. The later record in the log wins, regardless of when its transaction ended.
+ */
 interface Commit {
   readonly logOffset: number
   readonly value: GroupOffset | null
 }
 
-/** Follows `__consumer_offsets`. Tombstones after the point are those of the deletion, and do not count. */
+/** Replays `__consumer_offsets`. Tombstones after the restore point come from the topic's deletion, and are ignored. */
 export class OffsetReplay implements Replay {
   private readonly topics: DeletedTopics
   private readonly commits = new Map<string, Commit>()
@@ -94,7 +97,7 @@ export class OffsetReplay implements Replay {
   }
 }
 
-/** Follows `__share_group_state`. */
+/** Replays `__share_group_state`. */
 export class QueueReplay implements Replay {
   private readonly topicIds: ReadonlySet<Uuid>
   private readonly byKey = new Map<string, QueueState>()
@@ -113,7 +116,7 @@ export class QueueReplay implements Replay {
       if (record === null || !this.topicIds.has(record.key.topicId)) continue
       const { snapshot } = record
       const name = `${record.key.topicId}/${record.key.partition}/${record.key.groupId}`
-      // A group with members creates an empty state as soon as the topic is back.
+      // Ignore the empty state that a group with members creates as soon as the topic is back.
       if (isAfterPoint && this.byKey.has(name) && (snapshot?.snapshotEpoch ?? 0) === 0) continue
       if (snapshot === null) this.byKey.delete(name)
       else this.byKey.set(name, { ...record.key, ...snapshot })
@@ -121,7 +124,9 @@ export class QueueReplay implements Replay {
   }
 }
 
-/** A transaction that included a deleted topic at the point. Compaction can make its outcome unknown. */
+/**
+ * A transaction that included a deleted topic at the restore point. Its outcome may be unknown because of compaction.
+ */
 export interface FollowedTransaction extends TransactionOutcome {
   readonly transactionalId: string
   readonly startMs: number
@@ -134,7 +139,7 @@ const OUTCOMES = new Map<number, TransactionOutcome['outcome']>([
   [TransactionStatus.CompleteCommit, 'commit'],
 ])
 
-/** Follows `__transaction_state`. */
+/** Replays `__transaction_state`. */
 export class TransactionReplay implements Replay {
   private readonly topics: DeletedTopics
   private readonly byId = new Map<string, FollowedTransaction>()
@@ -173,8 +178,9 @@ export class TransactionReplay implements Replay {
   }
 
   /**
-   * The point can have the tombstones of a scheduler's transaction without the records that it delivered. If schedule
-   * and target both go back to the point, a later commit therefore counts as an abort, and the records wait again.
+   * Treats a scheduler transaction that committed after the restore point as aborted, if both its schedule and its
+   * target are restored. The point may contain its tombstones but not its delivered records, so those records must be
+   * scheduled again.
    */
   private undoDelivery(transaction: FollowedTransaction): FollowedTransaction {
     const { transactionalId: schedule, outcome } = transaction

@@ -3,12 +3,15 @@ import { baseOffset, nextOffset, splitBatches } from '@millrace/records'
 import { type Bucket, firstUploadedSince, readTier, type RestorePoint, type SavedLog } from '@millrace/tiering'
 import { tieredPartition } from './restore-points.ts'
 
-/** By default, Java's producer retries a batch for two minutes, and librdkafka for five. */
+/**
+ * How far back to look for batches that producers may still retry. By default, Java's producer retries for two minutes,
+ * and librdkafka for five.
+ */
 const RETRY_WINDOW_MS = 15 * 60_000
 
 /**
- * Rebuilds the producer state below a log's packs from its newest remote segments, because the bucket has no snapshot
- * of it. Resolves with null if they have no producers. `pace` is called after each download.
+ * Rebuilds a log's producer state, up to where its packs begin, from its newest remote segments. The bucket has no
+ * producer snapshot. Resolves with null if the segments have no producers. `pace` is called after each download.
  */
 export async function readTieredProducers(
   bucket: Bucket,
@@ -22,7 +25,8 @@ export async function readTieredProducers(
   const producers = new ReplicaProducers()
   let end = -1
   for await (const { batches } of readTier(bucket, partition, { ...log.head, startOffset })) {
-    // Sequence numbers from before a hole are outdated, so the next batches of their producers would be rejected.
+    // Reset the state at a hole in the log. Older sequence numbers are stale, and would get the producers' next batches
+    // rejected.
     if (baseOffset(batches, 0) !== end) producers.load(null, baseOffset(batches, 0))
     for (const batch of splitBatches(batches)) {
       producers.replay(batch, 0)

@@ -1,5 +1,5 @@
-// Brings back a deleted topic with its ID, its companions and the positions of its groups. The topics stay closed until
-// the last step, and each step can be repeated, so any broker can continue an attempt that was interrupted.
+// Undeletes a topic with its ID, its companion topics and its groups' positions. The topics stay closed until the last
+// step, and every step is idempotent, so any broker can resume an interrupted attempt.
 import { ErrorCode, isoTime, MillraceError, scheduleTarget } from '@millrace/base'
 import type { UndeleteReport } from '@millrace/client'
 import { partitionIdKey, type RestoredTopic, topicIncarnation, topicSource } from '@millrace/metadata'
@@ -13,7 +13,7 @@ import { callBrokers, repeat } from './topic-calls.ts'
 import { type History, readHistory, type UndeleteContext } from './undelete-history.ts'
 import { planUndelete, type UndeletePlan } from './undelete-plan.ts'
 
-/** A position that is further beyond the restored end was never in the log. */
+/** A group position this far beyond the restored log end is ignored, because it cannot have been a real offset. */
 const MAX_MISSING = 2 ** 30
 
 export async function undeleteTopic(
@@ -39,7 +39,8 @@ export async function undeleteTopic(
   if (topicSource(image, topic.id)?.point !== point.key)
     throw new MillraceError('IO_FAILED', 'Another undelete of the topic has overtaken this one.')
   const topics = plan.topics.map((one) => ({ ...one, records: [], leaderEpoch: topicIncarnation(image, one.topicId) }))
-  // Only now that the topics exist is it certain that a transaction which is still open will write its markers.
+  // Read the history after creating the topics. Only then is a transaction that is still open guaranteed to write its
+  // markers to them.
   const undeletion = new Undeletion(context, plan, await readHistory(context, plan, ids))
   for (const one of topics) await undeletion.fill(one)
   await sendStep(controller, { ...step, step: 'open', topics })
@@ -47,7 +48,7 @@ export async function undeleteTopic(
 }
 
 interface RestoredLog extends SavedLog {
-  /** The furthest position of a group. New records begin there, so that no group skips them or has to go back. */
+  /** The highest position of any group. New records begin here, so that no group skips them or has to rewind. */
   nextOffset: number
 }
 
@@ -57,7 +58,7 @@ class Undeletion {
   private readonly history: History
   private readonly logs: ReadonlyMap<string, RestoredLog>
   private readonly deletedGroups = new Set<string>()
-  /** The furthest position of a group in each partition that was added after the point. */
+  /** The highest group position in each partition that was added after the restore point. */
   private readonly added = new Map<number, number>()
 
   constructor(context: UndeleteContext, plan: UndeletePlan, { offsets, queues, transactions }: History) {
@@ -81,13 +82,16 @@ class Undeletion {
       queues: queues.filter((state) => this.logs.has(partitionIdKey(state))),
       offsets: offsets.flatMap((commit) => {
         const log = this.logs.get(partitionIdKey(commit))
-        // With the leader epoch of a lost record, a consumer would find its position truncated.
+        // Clear the leader epoch of an offset beyond the restored end, or the consumer would detect a log truncation.
         return log === undefined ? [] : [commit.offset > log.endOffset ? { ...commit, leaderEpoch: -1 } : commit]
       }),
     }
   }
 
-  /** The positions come first, because the consumers of a group wait for them with all their topics. */
+  /**
+   * Restores a topic's group positions, and then its logs. Positions come first, because a group's consumers stall on
+   * all their topics until they have them.
+   */
   async fill(topic: RestoredTopic): Promise<void> {
     const { context } = this
     const { point } = this.plan
@@ -97,7 +101,7 @@ class Undeletion {
     await this.restoreQueues(topic)
     const task = { point: point.key, sourceId: topicId, targetId: topicId, allowMissing: false }
     await runTask(context, point, { ...task, kind: 'load' })
-    // A mirror topic gets the rest from its source.
+    // Skip a mirror topic, which gets the rest of its log from its source.
     if (mirrorSource(point.image.configs({ kind: 'topic', name })) === null) await this.completeLogs(topic)
   }
 

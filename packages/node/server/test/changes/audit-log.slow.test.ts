@@ -11,16 +11,16 @@ interface Sent {
   readonly value: string
 }
 
-/** A cluster whose topic can be written as long as `failure` is null. The timers do not wait. */
+/** A fake cluster whose audit topic is writable while `failure` is null. Its timers fire without delay. */
 class FakeCluster {
   readonly log = new MemoryLogger()
   readonly sent: Sent[] = []
   failure: Error | null = null
-  /** Why the node cannot open the cluster. */
+  /** If set, opening the cluster fails with this error. */
   closure: Error | null = null
-  /** Called before a record is there. */
+  /** Called before each record is stored. */
   taking: () => void = () => undefined
-  /** What a record waits for before it is there. */
+  /** Each write waits for this promise before its record is stored. */
   answer: Promise<void> = Promise.resolve()
   isClosed = false
   readonly changes: AuditLog

@@ -9,7 +9,7 @@ import type { HttpResponse } from '../../src/http/routes.ts'
 import { HttpEndpoint } from '../../src/http/endpoint.ts'
 import { fromCallback } from '../../src/from-callback.ts'
 
-/** More than the buffers of both sockets take. */
+/** Response data that overflows the socket buffers on both ends. */
 const LONG = 'x'.repeat(1024 * 1024)
 const sockets: Socket[] = []
 let endpoint: HttpEndpoint | null = null
@@ -87,7 +87,7 @@ test.each([
     }
     await start({ ...world, timers: { after, endOfTurn: (run) => world.timers.endOfTurn(run) } })
     const socket = await open(text)
-    // Its answer shows that the node has read what the other connection sent before.
+    // Once this probe returns, the node has also read what the other connection sent earlier.
     expect(await statusOf('/livez')).toBe(200)
     const [[timeout, delayUs] = []] = waiting
     expect(delayUs).toBe(30_000_000)

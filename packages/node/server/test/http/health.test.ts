@@ -95,7 +95,7 @@ describe('a node with full disks', () => {
   const status = { ...RUNNING, directories: [{ ...DIRECTORY, state: 'full' as const }] }
   const FULL = { fullDirectories: ['disk'] }
 
-  /** Node 1 is full. It has a replica that is in sync or not, whose leader is node 2. */
+  /** Builds an image in which node 1 is full and follows node 2. `isr` decides whether its replica is in sync. */
   function cluster(others: readonly Partial<BrokerImage>[], isr = [2, 1]): ClusterImage {
     const usual = { rack: null, directories: ['disk'], fullDirectories: [], offlineDirectories: [] }
     const brokers = [FULL, ...others].map((one, at) => [at + 1, { ...usual, id: at + 1, ...one }] as const)

@@ -36,7 +36,7 @@ const NODE: Readonly<Record<string, string>> = {
     'org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="admin-secret";',
 }
 
-/** Without any of these the node would be more open, or nobody could connect. */
+/** The essential security settings. Omitting any one would make the node less secure, or unreachable. */
 const SECURITY: Readonly<Record<string, string>> = {
   listeners: `LOGIN://127.0.0.1:${login},CERTIFICATES://127.0.0.1:${certificates},CONTROLLER://127.0.0.1:9093`,
   'controller.listener.names': 'CONTROLLER',
@@ -63,7 +63,7 @@ function secureWorld(log = new MemoryLogger()): World {
   return { ...memoryWorld({ name: 'n1', log }), tls: new NodeTls(log, new RateLimitedLog(log, new SystemClock())) }
 }
 
-/** Starts a node, or throws what its operator would read. */
+/** Starts a node, or throws the error that its operator would see. */
 async function start(settings: Readonly<Record<string, string>>, world = secureWorld()): Promise<Node> {
   const text = Object.entries(settings).map(([key, value]) => `${key}=${value}`)
   const { config, problems } = readNodeConfig(text.join('\n'), 'localhost')
@@ -74,7 +74,7 @@ async function start(settings: Readonly<Record<string, string>>, world = secureW
   })
 }
 
-/** The setting that the message names, if it is not the one that is missing. */
+/** The setting that the error message names, for cases where it differs from the missing setting. */
 const NAMED: Readonly<Record<string, string>> = {
   'listener.name.certificates.ssl.client.auth': 'ssl.client.auth=required',
   'listener.name.controller.ssl.principal.mapping.rules': 'ssl.principal.mapping.rules',
@@ -102,7 +102,9 @@ describe('a secure node', () => {
   })
   afterAll(() => node.stop())
 
-  /** With a refused token kafkajs goes on without a login, and is disconnected. */
+  /**
+   * Also matches a closed connection: after a rejected token, kafkajs continues unauthenticated and is disconnected.
+   */
   const REFUSED = /[Aa]uthentication failed|Closed connection/
 
   async function topics(port: number, sasl?: SASLOptions, client = {}): Promise<readonly string[]> {
@@ -157,7 +159,7 @@ describe('a secure node', () => {
     expect(await read('/metrics')).toBe(401)
     expect(await read('/metrics', { auth: 'admin:admin-secret' })).toBe(200)
     expect(await read('/groups', { auth: 'admin:wrong' })).toBe(401)
-    // She is who she says, but may not describe the cluster.
+    // Alice is authenticated, but is not authorized to describe the cluster.
     expect(await read('/metrics', { auth: 'alice:alice-secret' })).toBe(403)
     expect(await read('/metrics', { headers: { authorization: 'Bearer x' } })).toBe(401)
   })

@@ -116,7 +116,7 @@ test('a controller applies no ACLs before it has caught up with the quorum, and 
   const broker = await nodes.broker(kafka)
   await broker.ready
   {
-    // The node's own client needs no ACL to create and list them.
+    // The node's own client needs no permission to create and list ACLs.
     await using own = (await broker.openCluster()).client()
     const cluster = { resourceType: 'cluster', resourceName: 'kafka-cluster' } as const
     const acl = { ...cluster, principal: 'User:monitor', operation: 'describe' } as const

@@ -11,7 +11,7 @@ import { tokenVerifier } from '../../src/security/tokens.ts'
 const ISSUER = 'https://login.example'
 const SETTINGS = { issuer: ISSUER, audience: ['kafka'], clockSkewSeconds: 30, refreshMs: 3_600_000, nameClaim: 'azp' }
 
-/** A key of the issuer. Without a name its tokens do not say which key has signed them. */
+/** Creates a signing key of the issuer. Without `kid`, its tokens do not identify their key. */
 async function keyOf(kid?: string) {
   const { privateKey, publicKey } = await generateKeyPair('ES256')
   const jwk: JWK = { ...(await exportJWK(publicKey)), alg: 'ES256', ...(kid === undefined ? {} : { kid }) }
@@ -66,7 +66,7 @@ describe('the keys of an issuer', () => {
     })
     await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening))
     reads = 0
-    // With a fraction, an hour later minus the start can be less than an hour.
+    // Use an integer start time. With a fraction, rounding could make an elapsed hour come out as slightly less.
     const start = Math.ceil(performance.now())
     passedMs = 0
     vi.spyOn(performance, 'now').mockImplementation(() => start + passedMs)

@@ -13,7 +13,7 @@ interface Listening {
   listener: Listener | null
 }
 
-/** The network between one node and its clients. It can be interrupted, also while the node restarts. */
+/** The network between one node and its clients. It can be cut, and stays cut across node restarts. */
 export class ClientNetwork implements ByteStreams {
   private readonly inner: ByteStreams
   private readonly listening = new Set<Listening>()
@@ -28,7 +28,7 @@ export class ClientNetwork implements ByteStreams {
     this.over(this.inner).listen(at, accept, done)
   }
 
-  /** The same network for connections that are accepted in another way, such as over TLS. */
+  /** Applies this network's faults to the connections of another acceptor, such as a TLS listener. */
   over(inner: Acceptor): ByteStreams {
     return {
       connect: (to, handler) => this.connect(to, handler),
@@ -55,7 +55,10 @@ export class ClientNetwork implements ByteStreams {
     return this.inner.connect(to, handler)
   }
 
-  /** `silent`: connections stay open and carry nothing, new ones as well. `broken`: they are closed, and new ones are refused. */
+  /**
+   * Cuts the network. With `silent`, existing and new connections stay open but carry no data. With `broken`,
+   * connections are closed and new ones refused.
+   */
   cut(how: Cut): void {
     this.state = how
     if (how === 'silent') for (const link of this.links) link.hold()
@@ -65,7 +68,7 @@ export class ClientNetwork implements ByteStreams {
     }
   }
 
-  /** Delivers what was held back. Resolves when new connections are accepted. */
+  /** Restores the network and delivers the data that was held back. Resolves when new connections are accepted. */
   async heal(): Promise<void> {
     this.state = null
     for (const link of this.links) link.release()
@@ -174,7 +177,7 @@ class ClientLink implements ByteStream, ByteHandler {
 
   closed(why: string): void {
     this.ended()
-    // The node may reuse the memory of parts that will not be sent.
+    // Call `written` for the unsent parts, so that the node can reuse their memory.
     for (const { written } of this.unsent.splice(0)) written?.()
     this.handler?.closed(why)
   }

@@ -1,6 +1,9 @@
 import { type Disk, type Done, type File, IoError } from '@millrace/base'
 
-/** A disk with directories that can fail: all operations in a failed directory then return an I/O error, as on a broken device. Delays are in `killableWorld`. */
+/**
+ * A disk whose directories can be made to fail with I/O errors, like a broken device. For disk latency, see
+ * `killableWorld`.
+ */
 export class FaultyDisk {
   readonly disk: Disk
   private readonly broken = new Set<string>()
@@ -29,7 +32,7 @@ export class FaultyDisk {
     if (failure !== null) throw failure
   }
 
-  /** Replaces the result of an operation by an error if the directory has failed when the operation completes. */
+  /** Wraps a callback so that it reports an error if the directory has failed by the time the operation completes. */
   private done<T>(path: string, done: Done<T>): Done<T> {
     return (error, value) => done(this.failure(path) ?? error, value)
   }

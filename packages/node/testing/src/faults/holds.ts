@@ -25,7 +25,7 @@ export interface Hold {
  */
 export class RequestHolds {
   private readonly rules = new Set<Rule>()
-  /** Each open connection has a function that delivers what is no longer held. */
+  /** One function per open connection, which delivers its released requests. */
   private readonly connections = new Set<() => void>()
 
   get openConnections(): number {

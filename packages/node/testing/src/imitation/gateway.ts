@@ -16,27 +16,30 @@ import {
 import { decodeFrame } from '../request-splitter.ts'
 import type { ServiceProfile } from './services.ts'
 
-/** The client of the test cluster's own methods. It sees the nodes as they are, so that these methods work with every service. */
+/**
+ * The client ID used by the test cluster's own methods. Gateways let it through unchanged, so that these methods work
+ * whichever service is imitated.
+ */
 export const OBSERVER_CLIENT_ID = 'test-cluster-observer'
 
 /** What an interceptor changes. */
 export interface Interception {
-  /** The node gets this request instead. */
+  /** A replacement request to send to the node. */
   readonly request?: object
   /** These fields replace those of the node's response. */
   readonly response?: object
-  /** Sees the node's response. If it returns `close`, the connection is closed instead of carrying the response. */
+  /** Inspects the node's response. Returning `close` drops the response and closes the connection. */
   readonly onResponse?: (response: unknown) => 'pass' | 'close'
 }
 
-/** Sees the requests of one connection. */
+/** Inspects, and may change, the requests of one connection. */
 export type Interceptor = (api: Api, request: unknown) => Interception
 
 /** What the gateways of one listener do. */
 export interface GatewayOptions {
   /** The service to imitate, or null to keep the versions and limits of the node. */
   readonly profile: ServiceProfile | null
-  /** Called for each connection. */
+  /** Creates the interceptor for each new connection. */
   readonly newInterceptor: (() => Interceptor) | null
 }
 
@@ -61,7 +64,7 @@ class Gateway implements ByteStream, ByteHandler {
   private readonly log: Logger
   private readonly requests = new Frames()
   private readonly responses = new Frames()
-  /** By correlation ID. */
+  /** The functions that rewrite pending responses, by correlation ID. */
   private readonly rewrites = new Map<number, (body: Uint8Array) => readonly Uint8Array[]>()
   private isClosed = false
 
@@ -127,7 +130,7 @@ class Gateway implements ByteStream, ByteHandler {
     return `the request is larger than ${this.maxRequestBytes} bytes`
   }
 
-  /** The frame for the node; null if the connection was closed instead. */
+  /** Returns the frame to forward to the node, or null if the request was refused and the connection closed. */
   private admit(frame: Buffer): Uint8Array | null {
     if (frame.length - LENGTH_BYTES > this.maxRequestBytes) return this.refuse(this.tooLarge)
     const decoded = decodeFrame(frame)
@@ -169,7 +172,10 @@ class Gateway implements ByteStream, ByteHandler {
   }
 }
 
-/** The service's ApiVersions response. It answers a version that it does not know in version 0, with an error (KIP-511). */
+/**
+ * Rewrites an ApiVersions response to match the imitated service. If the service lacks the request's version, the
+ * result is an error in version 0 (KIP-511).
+ */
 function limitVersions(
   { versions, hasFeatures }: ServiceProfile,
   { apiVersion, correlationId }: RequestHeader,

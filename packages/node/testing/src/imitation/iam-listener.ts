@@ -17,7 +17,7 @@ export interface IamUsers {
   mayWriteIdempotently(user: string): boolean
 }
 
-/** For each broker. */
+/** MSK's limit on new IAM connections per broker. */
 const MAX_CONNECTS_PER_SECOND = 20
 const MECHANISMS = ['OAUTHBEARER', 'SCRAM-SHA-512']
 const DENIED_PRODUCER_ID = { errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED, producerId: -1, producerEpoch: -1 }
@@ -25,7 +25,7 @@ const DENIED_PRODUCER_ID = { errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED, 
 /** The IAM authentication of one MSK broker. It checks a client's token, and logs in to the node with PLAIN on its behalf. */
 export class IamListener {
   private readonly users: IamUsers
-  /** When the connections of the last second were accepted. */
+  /** The times of the connections accepted within the last second. */
   private connects: number[] = []
 
   constructor(users: IamUsers) {
@@ -43,7 +43,8 @@ export class IamListener {
       if (api.key === InitProducerIdApi.key && (request as InitProducerIdRequest).transactionalId === null)
         return user === null || this.users.mayWriteIdempotently(user) ? {} : { response: DENIED_PRODUCER_ID }
       if (api.key !== SaslAuthenticateApi.key || mechanism !== 'OAUTHBEARER') return {}
-      // As if the session name of the role had changed. MSK does not always do this, but an application must expect it.
+      // Reject re-authentication as if the role's session name had changed. MSK does this only sometimes, but
+      // applications must handle it.
       if (user !== null) return rejection('Cannot change principals during re-authentication')
       if (!this.admitConnection()) return rejection('Too many connects')
       const message = Buffer.from((request as SaslAuthenticateRequest).authBytes).toString()
@@ -67,7 +68,10 @@ function handshake(mechanism: string): Interception {
   return { request: { mechanism: forNode }, response: { mechanisms: MECHANISMS } }
 }
 
-/** The node rejects the empty message, and closes the connection. */
+/**
+ * Fails an authentication by sending the node an empty SASL message, which makes it reject the client and close the
+ * connection.
+ */
 function rejection(errorMessage: string): Interception {
   return { request: { authBytes: new Uint8Array() }, response: { errorMessage } }
 }

@@ -1,4 +1,5 @@
-// An IAM token of MSK is a URL for the action `kafka-cluster:Connect`, presigned with AWS Signature Version 4, in base64url.
+// An MSK IAM token is a base64url-encoded URL for the action `kafka-cluster:Connect`, presigned with AWS Signature
+// Version 4.
 import { createHash, createHmac } from 'node:crypto'
 
 /** The region in the tokens of `cluster.connection`. Tokens of any region are accepted. */
@@ -6,7 +7,7 @@ export const IAM_REGION = 'us-east-1'
 const ALGORITHM = 'AWS4-HMAC-SHA256'
 const SIGNATURE = 'X-Amz-Signature'
 
-/** Creates a token, so that a test needs no package of AWS. */
+/** Creates an IAM token, so that tests need no AWS package. */
 export function signIamToken(accessKeyId: string, secret: string): string {
   const time = new Date().toISOString().replaceAll(/[-:]|\.\d+/g, '')
   const query = new URLSearchParams({
@@ -22,7 +23,7 @@ export function signIamToken(accessKeyId: string, secret: string): string {
   return Buffer.from(url.href).toString('base64url')
 }
 
-/** The access key ID of a token; null unless it has the right signature and has not expired. */
+/** Returns a token's access key ID, or null if its signature is wrong or it has expired. */
 export function verifyIamToken(token: string, findSecret: (accessKeyId: string) => string | undefined): string | null {
   const url = URL.parse(Buffer.from(token, 'base64url').toString())
   if (url === null) return null
@@ -34,14 +35,14 @@ export function verifyIamToken(token: string, findSecret: (accessKeyId: string) 
   return secret !== undefined && isCurrent && query.get(SIGNATURE) === signature(url, secret) ? accessKeyId : null
 }
 
-/** The access key ID, followed by the parts of the scope. */
+/** Splits `X-Amz-Credential` into the access key ID and the parts of the scope. */
 function credential(url: URL): string[] {
   return url.searchParams.get('X-Amz-Credential')?.split('/') ?? []
 }
 
 function signature(url: URL, secret: string): string {
   const hash = (text: string): string => createHash('sha256').update(text).digest('hex')
-  // Signers add the user agent after signing.
+  // Exclude the user agent, which signers add after signing.
   const signed = [...url.searchParams].filter(([name]) => name !== SIGNATURE && name !== 'User-Agent')
   const query = signed.map(([name, value]) => `${name}=${encodeURIComponent(value)}`).toSorted()
   const request = ['GET', '/', query.join('&'), `host:${url.host}`, '', 'host', hash('')].join('\n')

@@ -5,11 +5,11 @@ export type ImitatedService = 'event-hubs' | 'msk-iam' | 'kafka-2.8'
 
 /** How a service differs from Millrace. */
 export interface ServiceProfile {
-  /** The highest version of each API, by name. The service lacks all others. */
+  /** The highest supported version of each API, by name. Unlisted APIs are unsupported. */
   readonly versions: Readonly<Record<string, number>>
-  /** Whether it reports features such as `transaction.version`. */
+  /** Whether the service reports features such as `transaction.version`. */
   readonly hasFeatures: boolean
-  /** It closes the connection at a larger request. */
+  /** The maximum request size. The service closes the connection if a request exceeds it. */
   readonly maxRequestBytes: number
   /** Settings of the nodes, which a test can override. */
   readonly properties: Readonly<Record<string, string>>
@@ -18,7 +18,9 @@ export interface ServiceProfile {
 /** Kafka's default for `socket.request.max.bytes`. */
 const KAFKA_REQUEST_BYTES = 104_857_600
 
-/** From public client logs, and partly assumed. This is a tier without transactions. */
+/**
+ * The API versions of an Event Hubs tier without transactions. They come from public client logs, and some are guesses.
+ */
 const EVENT_HUBS = {
   Produce: 7,
   Fetch: 6,
@@ -94,7 +96,7 @@ const KAFKA_2_8 = {
   DescribeProducers: 0,
 }
 
-/** Millrace's own APIs have keys above Kafka's. */
+/** The newest version of every Kafka API. Millrace's own APIs, which have higher keys, are excluded. */
 const CURRENT_KAFKA = Object.fromEntries(
   APIS.filter(({ key }) => key < RestoreClusterApi.key).map(({ name, versions }) => [name, versions[1]]),
 )
@@ -110,7 +112,7 @@ export const SERVICES: Readonly<Record<ImitatedService, ServiceProfile>> = {
     versions: CURRENT_KAFKA,
     hasFeatures: true,
     maxRequestBytes: KAFKA_REQUEST_BYTES,
-    // Far shorter than a real session, so that a test reaches its end.
+    // SASL sessions are far shorter than on real MSK, so that they expire during a test.
     properties: { 'connections.max.reauth.ms': '3000', 'connection.failed.authentication.delay.ms': '0' },
   },
   'kafka-2.8': { versions: KAFKA_2_8, hasFeatures: false, maxRequestBytes: KAFKA_REQUEST_BYTES, properties: {} },

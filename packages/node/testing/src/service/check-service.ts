@@ -9,9 +9,12 @@ import { NotExercised, type Recording, type RunContext, type RunPlan, runService
 import { type PlannedScenario, planScenarios, triggerOf } from './scenarios.ts'
 import { compare, conclude, type Expectation, suggestIgnore } from './verdict.ts'
 
-/** The test cluster would shift a more recent timestamp when its clock jumps, and the runs would differ. */
+/**
+ * How far input timestamps are backdated. The test cluster shifts recent timestamps when its clock jumps, which would
+ * make runs differ.
+ */
 const INPUT_AGE_MS = 121_000
-/** Longer holds would run into the request timeouts of clients. */
+/** The maximum time for which output is held. Longer holds would hit clients' request timeouts. */
 const MAX_COMMIT_WINDOW_MS = 20_000
 const NO_FAULTS = 'The service runs without faults.'
 
@@ -59,7 +62,8 @@ class ServiceCheck {
     const results: ServiceRunResult[] = []
     for (const scenario of scenarios)
       results.push(await this.runScenario(scenario, first, { ...unordered, orderedTopics }))
-    // A value that changes rarely, such as the minute, can be equal in the first two runs.
+    // Confirm unexpected results with a third fault-free run. The first two can miss a slowly changing value, such as
+    // the current minute.
     if (results.some(({ finding }) => finding?.differences.some(({ kind }) => kind === 'unexpected'))) {
       const { unstable } = await this.runControl('no-faults-3', unordered)
       if (unstable !== null) return { ...unstable, runs: this.runs.filter((run) => !results.includes(run)) }
@@ -149,7 +153,7 @@ class ServiceCheck {
     if (interruption instanceof NotExercised)
       return this.report({ name, description, outcome: 'not exercised', reason }, recording)
     const differences = compare(expectation, results)
-    // A service need not repeat a failed commit before its next record, so a stall with correct results is no finding.
+    // A stall with correct results passes, because a service need not retry a failed commit until its next record.
     if (differences.length === 0) return this.report({ name, description, outcome: 'passed', reason }, recording)
     const finding = explainFailure(name, recording, { differences, ignore: expectation.ignore })
     return this.report({ name, description, outcome: 'failed', finding }, recording)
@@ -179,7 +183,7 @@ class ServiceCheck {
     return result
   }
 
-  /** Effects that are left from an earlier run would hide every loss. */
+  /** Validates a run's effects. Leftovers from an earlier run would hide every loss. */
   private requireEffects({ initialEffects, results }: Recording): void {
     const { effects, guarantee, ignore } = this.settings
     const final = results.filter(({ topic }) => topic === null)
@@ -193,7 +197,10 @@ class ServiceCheck {
     })
   }
 
-  /** Kafka keeps the order of an output key only if all its records come from one partition. A queue keeps none. */
+  /**
+   * Returns the output topics whose per-key order can be checked. Kafka preserves that order only if all records of a
+   * key come from one input partition, and share groups never do.
+   */
   private topicsWithInputOrder({ input, results, events }: Recording): readonly string[] {
     if (events.some(({ text }) => text.startsWith('ShareFetch'))) return []
     const sources = new Map(
@@ -204,7 +211,7 @@ class ServiceCheck {
     )
     const hasOneSource = (result: Recording['results'][number]): boolean => {
       const key = JSON.stringify(result.fields['key'])
-      // An ignored part of the key could join several keys into one.
+      // Require that no part of the key is ignored, since that could merge distinct keys.
       return this.normalize(result).key?.length === key.length && sources.get(key) === 1
     }
     return this.settings.outputs.filter((topic) =>

@@ -26,7 +26,7 @@ export async function waitFor(
     if (await isMet()) return true
     if (leftMs <= 0) return false
     await sleep(POLL_INTERVAL_MS)
-    // While this process does not run, the service has no broker, so a long gap does not count against it.
+    // Count at most one second per poll. If this process stalls, the service has no broker and is not to blame.
     leftMs -= Math.min(steadyNow() - startMs, 1_000)
   }
 }
@@ -48,12 +48,12 @@ export class Commands {
     }
   }
 
-  /** The end of what the instances have printed. */
+  /** The tail of the instances' output. */
   get log(): string {
     return this.output
   }
 
-  /** The last lines of the log, as the end of an error message. */
+  /** The last lines of the log, formatted for appending to an error message. */
   get logExcerpt(): string {
     return excerpt(this.output)
   }
@@ -140,7 +140,10 @@ export class Commands {
   }
 }
 
-/** Quarkus and Spring Boot read the other two variables without any change to the service. */
+/**
+ * Returns the variables with the broker's address. Besides `KAFKA_BROKERS`, they include those that Quarkus and Spring
+ * Boot read automatically.
+ */
 function addressVariables(address: string): Readonly<Record<string, string>> {
   return { KAFKA_BROKERS: address, KAFKA_BOOTSTRAP_SERVERS: address, SPRING_KAFKA_BOOTSTRAP_SERVERS: address }
 }

@@ -14,7 +14,7 @@ export class Stall extends MillraceError {
   }
 }
 
-/** What the service has not done yet, as a phrase after "did not", and what to do if it never does. */
+/** Something that the service has yet to do, worded to follow "did not", and the advice to show on timeout. */
 export interface Pending {
   readonly what: string
   readonly fix: string
@@ -30,19 +30,19 @@ export interface DeploymentDeps {
 const MAX_RESTARTS = 5
 /** The time from SIGTERM to SIGKILL, as with `docker stop`. */
 const GRACE_PERIOD_MS = 10_000
-/** A state is read after each event, and at this interval without one. */
+/** How often to check a state when no events arrive. It is also checked after each event. */
 const IDLE_POLL_INTERVAL_MS = 200
 
 /**
- * Runs the instances of a service as an orchestrator does. When one is gone, the broker's clock jumps past its session
- * and transaction timeouts, so that nobody waits for them.
+ * Runs the instances of a service, like an orchestrator. When an instance is gone, the broker's clock is advanced past
+ * its session and transaction timeouts, to avoid waiting for them.
  */
 export class Deployment {
   private readonly deps: DeploymentDeps
-  /** The instances that should be running. One that is paused or being stopped is not among them. */
+  /** The instances that should be running, excluding those that are paused or stopping. */
   private readonly active = new Map<number, ProcessGroup>()
   private isPaused = false
-  /** Null until the fault, before which the service has no reason to exit. */
+  /** How many more restarts are allowed. Null before the fault, when the service has no reason to exit. */
   private restartsLeft: number | null = null
 
   constructor(deps: DeploymentDeps) {
@@ -59,7 +59,7 @@ export class Deployment {
     )
   }
 
-  /** Crashing is a valid response to a fault, so from now on the first instance is restarted if it exits. */
+  /** Enables restarts of the first instance, because crashing is a valid response to a fault. */
   allowRestarts(): void {
     this.restartsLeft ??= MAX_RESTARTS
   }
@@ -101,7 +101,7 @@ export class Deployment {
     }
   }
 
-  /** Expires all sessions, unless at most `expected` members are left. */
+  /** Expires all group sessions if more than `expected` members remain. */
   async expireSessions(expected = 0): Promise<void> {
     const { cluster, traffic } = this.deps
     if ((await this.groups()).flatMap(({ members }) => members).length > expected)

@@ -8,7 +8,7 @@ interface FeedDeps extends Omit<DeploymentDeps, 'commands'> {
   readonly topics: ServiceTopics
 }
 
-/** Writes the input in its phases, and knows from fetches and commits how far the service is. */
+/** Writes the input in phases, and tracks the service's progress from its fetches and commits. */
 export class Feed {
   /** The partitions that have input. */
   readonly partitions: readonly string[]
@@ -39,13 +39,13 @@ export class Feed {
     return this.write(this.phases.shift() ?? [])
   }
 
-  /** Writes all input, one partition after the other from the last to the first, as a fault might deliver it. */
+  /** Writes all input partition by partition, last partition first. A fault could produce such an order. */
   async writeByPartition(): Promise<void> {
     for (const records of [...Map.groupBy(this.phases.splice(0).flat(), partitionName).values()].reverse())
       await this.write(records)
   }
 
-  /** Returns null if the service fetches from every partition that has input. */
+  /** Describes the missing fetches, or returns null once the service fetches from every input partition. */
   readonly pendingFetches = (): Pending | null => {
     const { traffic } = this.deps
     const unread = this.partitions.filter((partition) => !traffic.hasFetched(partition))
@@ -61,7 +61,10 @@ export class Feed {
     }
   }
 
-  /** Resolves with null if the service has committed all input so far, and all that it has written for itself. */
+  /**
+   * Describes the missing commits, or resolves with null once the service has committed all input so far and all its
+   * intermediate records.
+   */
   readonly pendingCommits = async (): Promise<Pending | null> => {
     const { cluster, traffic, settings } = this.deps
     const seenEvents = traffic.events.length
@@ -73,7 +76,7 @@ export class Feed {
     const unknown = this.partitions.filter(
       (partition) => !all.some((progress) => partitionName(progress) === partition),
     )
-    // The groups are not read atomically, so one may have given another new work in the meantime.
+    // Group offsets are not read atomically, so check whether one group has since produced new work for another.
     const hasNewWork = traffic.events
       .slice(seenEvents)
       .some(({ records = [] }) => records.some(({ topic }) => all.some((progress) => progress.topic === topic)))

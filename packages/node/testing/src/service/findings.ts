@@ -1,4 +1,4 @@
-// Explains the differences of a run. This file is pure.
+// Explains why a run's results differ from the expected ones. This file has no side effects.
 import { commandText, pluralize } from '@millrace/base'
 import { type ServiceDifference, type ServiceEvent, type ServiceFinding, shorten } from './report.ts'
 import { normalizer } from './results.ts'
@@ -95,7 +95,7 @@ export function explainFailure(
   }))
   return {
     summary: interruption?.message ?? countDifferences(differences),
-    // The input that a stalled service has not reached is not lost.
+    // If the service stalled, do not report the input that it never reached as lost.
     differences: differences.filter(({ kind }) => interruption === null || kind !== 'lost'),
     events: describeEvents(shown, ignore),
     ...(interruption === null ? advise(scenario, differences, recent) : ADVICE.stuck),
@@ -105,8 +105,10 @@ export function explainFailure(
 const SHOWN_EVENTS = 14
 
 /**
- * Keeps the faults, the starts, the failed requests and those that carry the record. Between two faults or starts, it
- * also keeps the first fetch, and the first and the last commit. After the last of them, only the first commit matters.
+ * Selects the events to show: faults, instance starts, failed requests, and requests that carry the record.
+ *
+ * Faults and starts divide the run into periods. Each period also keeps its first fetch and its first and last commit,
+ * except that the final period omits its last commit.
  */
 function selectEvents(
   events: readonly RecordedEvent[],

@@ -14,7 +14,10 @@ export interface ServiceCheckOptions {
   readonly inputs: Readonly<Record<string, readonly TestRecord[]>>
   /** The topics that the service writes. Their committed records are compared. Default: none. */
   readonly outputs?: readonly string[]
-  /** Whether the output topics may have duplicates. Effects never may. Default `at-least-once`. */
+  /**
+   * The delivery guarantee, which decides whether output topics may have duplicates. Duplicate effects are never
+   * allowed. Default `at-least-once`.
+   */
   readonly guarantee?: ServiceReport['guarantee']
   /** A shell command that prints the effects outside Kafka, one on each line, or a function that returns them. */
   readonly effects?: string | ((runDirectory: string) => readonly unknown[] | Promise<readonly unknown[]>)
@@ -28,7 +31,7 @@ export interface ServiceCheckOptions {
   readonly apply?: string
   /** Further topics, such as lookup tables. Their records are written before the service starts. */
   readonly topics?: Readonly<Record<string, TestTopic>>
-  /** The number of partitions of the topics for which `apply` and `topics` name none. Default 2. */
+  /** The partition count for topics that have none in `apply` or `topics`. Default 2. */
   readonly partitions?: number
   /** Whether to start a schema registry, at `SCHEMA_REGISTRY_URL`. Default: only if `apply` has schemas. */
   readonly registry?: boolean
@@ -42,7 +45,7 @@ export interface ServiceCheckOptions {
   readonly timeoutMs?: number
   /** How long results may take to appear after their input is committed, as with an outbox. Default 1 s. */
   readonly settleMs?: number
-  /** Kills the service and rejects when it is aborted. */
+  /** Aborting this signal kills the service and rejects the check. */
   readonly signal?: AbortSignal
   /** Called with null when a run starts, and with its result when it ends. */
   readonly onProgress?: (run: string, result: ServiceRunResult | null) => void

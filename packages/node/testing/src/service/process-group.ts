@@ -7,8 +7,8 @@ export interface ProcessOptions {
 }
 
 /**
- * A command with all its descendants, such as `npm start` with its shell and its Node. A watchdog kills them when its
- * pipe from this process closes, so that none is left behind even if this process is killed.
+ * A command and all its descendants, such as `npm start` with its shell and Node processes. A watchdog kills them when
+ * its pipe to this process closes, so none survives even if this process is killed.
  */
 export class ProcessGroup {
   private readonly child: ChildProcess
@@ -29,8 +29,8 @@ export class ProcessGroup {
     this.watchdog.on('error', () => this.kill())
     for (const stream of ['stdout', 'stderr'] as const)
       child[stream].setEncoding('utf8').on('data', (text: string) => onOutput(text, stream))
-    // As in a container, the children of a crashed command end with it. After SIGTERM, however, a wrapper may exit long
-    // before the service. The pipes close when the last process that shares them has exited.
+    // If the command crashes, kill its children, as a container would. Do not do so after SIGTERM, when a wrapper may
+    // exit long before the service. The pipes close once the last process that shares them has exited.
     child.on('exit', (code) => {
       if (code !== 0 && !this.isTerminating) this.signal('SIGKILL')
     })
@@ -50,7 +50,7 @@ export class ProcessGroup {
   }
 
   signal(signal: NodeJS.Signals): void {
-    // After the kill, another process may get the ID.
+    // Send no signals after the kill, because the process ID may have been reused.
     if (this.watchdog === null) return
     this.isTerminating ||= signal === 'SIGTERM'
     try {

@@ -8,7 +8,7 @@ export interface ServiceEvent {
   readonly instance: number | null
   readonly kind: 'input' | 'read' | 'output' | 'commit' | 'transaction-end' | 'group' | 'process' | 'fault'
   readonly text: string
-  /** Why a request did not simply succeed: an error code or a fault. Otherwise it is null. */
+  /** The error code or injected fault that affected a request, or null if it succeeded. */
   readonly problem: string | null
 }
 
@@ -19,9 +19,9 @@ export interface ServiceDifference {
   readonly topic: string | null
   /** The record or the effect, without its ignored parts. */
   readonly record: string
-  /** How often it occurs without faults. */
+  /** How many times the result occurs without faults. */
   readonly expected: number
-  /** How often it occurs in this run. */
+  /** How many times the result occurs in this run. */
   readonly actual: number
 }
 
@@ -48,22 +48,22 @@ export interface ServiceRunResult {
   readonly finding: ServiceFinding | null
   readonly durationMs: number
   readonly events: readonly ServiceEvent[]
-  /** The end of what the service printed. */
+  /** The tail of the service's output. */
   readonly log: string
 }
 
 /** The result of `checkService`. */
 export interface ServiceReport {
   /**
-   * `unstable` means that the results differ even without faults. `inconclusive` means that no scenario was exercised,
-   * or that one was not although the options named it, or because the service hung or exited.
+   * The overall outcome. `unstable` means that results differ even without faults. `inconclusive` means that no
+   * scenario was exercised, that a requested scenario was not, or that the service hung or exited before one.
    */
   readonly verdict: 'passed' | 'failed' | 'unstable' | 'inconclusive'
   /** The verdict, as a sentence. */
   readonly summary: string
   readonly guarantee: 'at-least-once' | 'exactly-once'
   readonly runs: readonly ServiceRunResult[]
-  /** With the verdict `unstable`, the additions to `ignore` with which the runs would have agreed. */
+  /** For an `unstable` verdict, the entries to add to `ignore` to make the runs agree. */
   readonly suggestedIgnore: readonly string[]
   /** What was not checked. */
   readonly notes: readonly string[]

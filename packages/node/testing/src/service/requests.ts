@@ -1,4 +1,4 @@
-// Reads from a request or a response what it means for the work of a service.
+// Interprets requests and responses as the work of a service: its fetches, output and commits.
 import { ErrorCode, errorName, type Uuid } from '@millrace/base'
 import type {
   EndTxnRequest,
@@ -31,7 +31,7 @@ export interface RequestSummary extends Pick<ServiceEvent, 'kind' | 'text'> {
   readonly offsets?: readonly string[]
 }
 
-/** Newer versions of the APIs have a topic's ID instead of its name. */
+/** Resolves a topic's name, since newer API versions carry only its ID. */
 export type TopicName = (topic: { readonly name?: string; readonly topic?: string; readonly topicId: Uuid }) => string
 
 /** The APIs that carry output, a commit or the end of a transaction. */
@@ -41,7 +41,7 @@ const MAX_BATCH_BYTES = 100 * 1024 * 1024
 /** The acknowledgement types that finish a record: accept and reject. */
 const FINISHING = new Set([1, 3])
 
-/** Returns null for a request that does not belong in a trace. */
+/** Summarizes a request for the trace, or returns null if it does not belong there. */
 export function summarize(api: string, request: unknown, nameOf: TopicName): RequestSummary | null {
   switch (api) {
     case 'Produce': {
@@ -100,7 +100,7 @@ function producedRecords(topic: string, bytes: Uint8Array | null): readonly RawR
       )
       .map((record) => ({ ...record, topic }))
   } catch {
-    // The node rejects an invalid batch, and the trace shows its error.
+    // Ignore an invalid batch. The node rejects it, and the trace shows that error.
     return []
   }
 }

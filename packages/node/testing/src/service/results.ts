@@ -10,7 +10,7 @@ export interface Result {
   readonly fields: Readonly<Record<string, unknown>>
 }
 
-/** A result without its ignored parts. Two results of a topic are equal if their texts are. */
+/** A result without its ignored parts. Results of the same topic are compared by their text. */
 export interface Normalized {
   readonly topic: string | null
   /** The key as JSON, or null if there is none. */

@@ -14,7 +14,7 @@ import type { Result } from './results.ts'
 import { type InputRecord, ServiceTopics } from './topics.ts'
 import { Traffic } from './traffic.ts'
 
-/** What a script works with. */
+/** The context passed to a run's script. */
 export interface RunContext extends DeploymentDeps {
   readonly deployment: Deployment
   readonly feed: Feed
@@ -27,10 +27,10 @@ export class NotExercised extends Error {}
 export interface RunPlan {
   /** The timestamp of the input records, which is the same in all runs. */
   readonly timestamp: number
-  /** The part without faults. If the service stalls in it, the run rejects. */
+  /** The part of the run before the fault. If the service stalls here, the run rejects. */
   readonly warmUp: (context: RunContext) => Promise<void>
   readonly fault?: (context: RunContext) => Promise<void>
-  /** Whether no result is missing. Without it, the run waits until the results no longer change. */
+  /** Returns whether all expected results are present. If omitted, the run waits until the results stop changing. */
   readonly isComplete?: (results: readonly Result[]) => boolean
 }
 
@@ -51,7 +51,10 @@ export interface Recording {
   readonly log: string
 }
 
-/** Groups start and rebalance quickly, and the jumps of the clock neither delete records nor close connections. */
+/**
+ * Broker settings that make groups start and rebalance quickly, and keep clock jumps from deleting records or closing
+ * connections.
+ */
 const PROPERTIES = {
   'offsets.topic.num.partitions': '1',
   'transaction.state.log.num.partitions': '1',
@@ -109,7 +112,7 @@ async function record(deps: DeploymentDeps, plan: RunPlan): Promise<Recording> {
   // This creates the offsets topic. Clients back off for up to a second if they find no coordinator.
   await cluster.client.admin.groups.offsets('millrace-service-check')
   await commands.reset()
-  // The service may have to create its table or file first.
+  // Ignore errors, because the service may not have created its table or file yet.
   const initialEffects = plan.fault === undefined ? await commands.effects().catch(() => []) : []
   deployment.start(1)
   await deployment.until(feed.pendingFetches)
@@ -147,8 +150,8 @@ async function finish(context: RunContext, { fault, isComplete }: RunPlan): Prom
 }
 
 /**
- * Waits until the input is committed. Most services have then written their results. Only for those that commit first
- * does time decide: a missing result counts as lost once nothing has changed in two periods of `settleMs`.
+ * Waits until the input is committed, by which time most services have written their results. For services that commit
+ * first, a missing result counts as lost after two `settleMs` periods without any change.
  */
 async function settle(context: RunContext, isComplete: RunPlan['isComplete']): Promise<void> {
   const { settings, topics, commands, deployment, feed } = context
@@ -158,7 +161,7 @@ async function settle(context: RunContext, isComplete: RunPlan['isComplete']): P
   for (let quiet = 0; ;) {
     await deployment.until(feed.pendingFetches)
     await deployment.until(feed.pendingCommits)
-    // A database may be locked while the service runs. The read after the shutdown reports any error.
+    // Ignore errors, since a database may be locked while the service runs. The final read after shutdown reports them.
     const results = [...(await topics.read()), ...(await commands.effects().catch(() => []))]
     const current = results.map((result) => JSON.stringify(result)).sort()
     quiet = isDeepStrictEqual(current, previous) ? quiet + 1 : 0

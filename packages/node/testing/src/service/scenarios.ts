@@ -1,5 +1,5 @@
-// Each scenario begins when one instance has committed the first phase of the input, and ends with one instance. A
-// request triggers its fault, never a time, so that its name is enough to repeat it.
+// Each scenario begins once a single instance has committed the first phase of the input, and ends with a single
+// instance. Faults are triggered by requests, never by timing, so a scenario can be reproduced from its name alone.
 import { nearestName, partitionName } from '@millrace/base'
 import type { GroupMember } from '@millrace/client'
 import { Stall } from './deployment.ts'
@@ -22,9 +22,9 @@ export interface Scenario {
    */
   readonly at: 'output' | 'commit' | 'transaction-end' | 'final-commit' | 'work'
   readonly inject: (context: RunContext, fault: Fault) => Promise<void>
-  /** Whether it runs once for each output topic, because a service may await only some of its sends. */
+  /** Whether the scenario runs once per output topic, because a service may await only some of its sends. */
   readonly isPerTopic?: boolean
-  /** Whether it runs only if the user names it. */
+  /** Whether the scenario runs only if the user requests it. */
   readonly isOptional?: boolean
 }
 
@@ -84,7 +84,7 @@ const SCENARIOS: readonly Scenario[] = [
     at: 'work',
     inject: terminate,
   },
-  // Writing the record to a dead letter topic is a valid response, which the comparison would report as a loss.
+  // Optional, because a service may validly dead-letter the record, which the comparison would report as a loss.
   {
     name: 'reject-output',
     description: 'The broker rejects the output once, with an error that clients do not retry.',
@@ -132,7 +132,7 @@ export function triggerOf({ at, topics }: PlannedScenario): Trigger {
   }
 }
 
-/** Writes further input until the request comes. */
+/** Writes more input until the triggering request arrives. */
 async function provoke({ feed, deployment, settings }: RunContext, hasCome: () => boolean): Promise<void> {
   while (feed.hasMore) {
     await feed.writeNext()
@@ -142,7 +142,10 @@ async function provoke({ feed, deployment, settings }: RunContext, hasCome: () =
   throw new NotExercised('The service committed all input without the request or the response that triggers the fault.')
 }
 
-/** A stall in a step that prepares the fault may be a bug or a matter of setup, so the check is inconclusive. */
+/**
+ * Runs a step that prepares the fault. A stall here makes the check inconclusive, because it could be either a bug or a
+ * setup problem.
+ */
 async function asPrecondition<T>(step: Promise<T>, hint = ''): Promise<T> {
   try {
     return await step
@@ -198,7 +201,7 @@ async function terminate(context: RunContext, { trigger }: Fault): Promise<void>
   const hold = traffic.hold(trigger)
   await provoke(context, hold.hasArrived)
   const untilExit = deployment.end(1, 'SIGTERM')
-  // A service that does not wait for its request exits now, and the request is lost.
+  // Give the service time to exit. If it does not wait for its held request, the request is lost.
   await deployment.within(settings.settleMs, () => traffic.openConnections === 0)
   hold.release()
   await untilExit()
@@ -207,7 +210,7 @@ async function terminate(context: RunContext, { trigger }: Fault): Promise<void>
 
 const TWO_INSTANCES = 'The service fails in a rebalance, or its ports and IDs do not depend on MILLRACE_INSTANCE. '
 
-/** Waits until the groups are stable with a fitting number of members, and every input partition has an owner. */
+/** Waits until the groups are stable, their member count satisfies `fits`, and every input partition has an owner. */
 async function rebalanced(
   { deployment, feed }: RunContext,
   fits: (members: number) => boolean,
@@ -257,7 +260,7 @@ async function pauseUntilReplaced(context: RunContext, { trigger }: Fault): Prom
   const { deployment, feed, traffic } = context
   await initialMembers(context)
   let isPaused = false
-  // With a fixed port, the requests of the second instance pass the same hold.
+  // Stop holding new requests after the pause. With a fixed port, the second instance's requests would be held too.
   const hold = traffic.hold((request) => !isPaused && trigger(request))
   await provoke(context, hold.hasArrived)
   const resume = await deployment.pause()

@@ -18,9 +18,9 @@ export interface InputRecord extends TestRecord {
 const PHASES = 3
 
 /**
- * Divides the input into phases, keeping the order of each key. Every partition has a record in the first phase, so
- * that it has a committed offset before the fault. A key with enough records is in all phases, so that its state must
- * survive the fault.
+ * Divides the input into phases, preserving the order within each key. Every partition gets a record in the first
+ * phase, so that it has a committed offset before the fault. Keys with enough records appear in all phases, which tests
+ * that their state survives the fault.
  */
 export function splitPhases(records: readonly InputRecord[]): readonly (readonly InputRecord[])[] {
   const phases = new Map<InputRecord, number>()
@@ -102,7 +102,7 @@ export class ServiceTopics {
       await this.schemas.format.prepareDecode?.(bytes, { topic, part })
       return parseExactJson(this.schemas.format.decode(bytes, { topic, part }))
     } catch {
-      // Other binary data, such as a number, can also begin with the magic byte.
+      // Fall back to the raw value, because other binary data (such as a number) can also begin with the magic byte.
       return plainValue(bytes)
     }
   }

@@ -1,5 +1,5 @@
-// Each instance of the service has a listener of its own, so the port says who sent a request. A request passes the
-// holds first, and then the gateway, which therefore sees exactly what the broker gets.
+// Each instance of the service has its own listener, so the port identifies a request's sender. Requests pass through
+// the holds before the gateway, so the gateway sees exactly what the broker receives.
 import type { ByteStreams, Logger } from '@millrace/base'
 import type { FetchRequest, FetchResponse, ProduceRequest } from '@millrace/protocol'
 import type { ExtraListeners } from '../cluster-node.ts'
@@ -27,19 +27,23 @@ export interface TracedEvent extends ServiceEvent, RequestSummary {
   problem: string | null
 }
 
-/** A fault that waits for the next request that matches. */
+/** A fault to inject into the next matching request. */
 interface Strike {
   readonly trigger: Trigger
   readonly effect: 'lose-response' | 'reject'
-  /** Called before the service can see the effect. */
+  /** Called when the fault is injected, before the service can notice it. */
   readonly onStruck: () => void
 }
 
-/** Some clients join or leave a group only when their fetch has returned, which takes 5 s with KafkaJS. */
+/**
+ * The cap on a fetch's wait time. Some clients join or leave a group only after their fetch returns, which takes 5 s
+ * with KafkaJS.
+ */
 const MAX_FETCH_WAIT_MS = 250
 /**
- * After a lost commit response, librdkafka's FindCoordinator request waits behind its fetch. While that takes longer
- * than its retry backoff of 100 ms, it drops the coordinator again and again, and a correct service appears stuck.
+ * The cap on a fetch's wait time after a lost commit response. librdkafka queues FindCoordinator behind its fetch. If
+ * that takes longer than its 100 ms retry backoff, it keeps dropping the coordinator, and a correct service appears
+ * stuck.
  */
 const RECOVERY_FETCH_WAIT_MS = 20
 const MAX_EVENTS = 100_000
@@ -120,7 +124,7 @@ export class Traffic implements ExtraListeners {
   }
 
   private newInterceptor(instance: number | null): Interceptor {
-    // A fetch session names only the partitions whose position has changed.
+    // Remember positions across requests, because a fetch session lists only the partitions that changed.
     const positions = new Map<string, number>()
     return ({ name: api }, request) => {
       this.learn(request as object)
@@ -128,7 +132,7 @@ export class Traffic implements ExtraListeners {
       if (api !== 'Fetch' && api !== 'ShareFetch') return work
       const fetch = request as FetchRequest
       for (const [partition, offset] of fetchPositions(fetch, this.nameOf)) positions.set(partition, offset)
-      // A share group gets its start offset only while the broker handles the request.
+      // A ShareFetch counts only once it succeeds, because the broker sets the group's start offset while handling it.
       const markFetched = (): void => positions.forEach((_, partition) => this.fetched.add(partition))
       if (api === 'Fetch') markFetched()
       return {
@@ -175,7 +179,10 @@ export class Traffic implements ExtraListeners {
     strike.onStruck()
   }
 
-  /** An automatic commit that only repeats earlier offsets is no work, and must not trigger a fault. */
+  /**
+   * Summarizes a request. An auto-commit that only repeats earlier offsets does not count as work, so it cannot trigger
+   * a fault.
+   */
   private summarize(instance: number | null, api: string, request: unknown): RequestSummary | null {
     const summary = summarize(api, request, this.nameOf)
     if (summary?.offsets === undefined) return summary

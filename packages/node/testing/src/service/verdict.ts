@@ -1,4 +1,4 @@
-// Judges a run by the service's own run without faults. This file is pure.
+// Judges a run by comparing it with the same service's fault-free run. This file has no side effects.
 import { pluralize } from '@millrace/base'
 import type { ServiceDifference, ServiceReport, ServiceRunResult } from './report.ts'
 import { type Normalized, normalizer, type Result, valuesByPath } from './results.ts'
@@ -11,7 +11,10 @@ export interface Expectation {
   readonly orderedTopics: readonly string[]
 }
 
-/** Compares results by their counts, so that records which are equal without faults are no duplicates. */
+/**
+ * Compares how often each result occurs, so that records that also repeat without faults are not reported as
+ * duplicates.
+ */
 export function compare(expectation: Expectation, results: readonly Result[]): readonly ServiceDifference[] {
   const normalize = normalizer(expectation.ignore)
   const [before, after] = [expectation.results.map(normalize), results.map(normalize)]
@@ -59,13 +62,13 @@ const VOLATILE_TEXT = [
   String.raw`/\d{10}[\d.]*/`,
 ]
 
-/** Returns the rules that must also be ignored for two runs to agree, or none if ignoring fields does not help. */
+/** Returns the extra `ignore` rules that would make two runs agree, or an empty list if none would. */
 export function suggestIgnore(expectation: Expectation, results: readonly Result[]): readonly string[] {
   if (results.length !== expectation.results.length) return []
   const helps = (rules: readonly string[]): boolean =>
     compare({ ...expectation, orderedTopics: [], ignore: [...expectation.ignore, ...rules] }, results).length === 0
   const [first, second] = [valuesByPath(expectation.results), valuesByPath(results)]
-  // Without the whole value, the check would only count records.
+  // Never suggest ignoring the whole value, or the check would only count records.
   const paths = [...new Set([...first.keys(), ...second.keys()])].filter(
     (path) => first.get(path) !== second.get(path) && path !== 'value' && path !== 'effect',
   )
@@ -78,7 +81,7 @@ export function suggestIgnore(expectation: Expectation, results: readonly Result
   return rules
 }
 
-/** Concludes from the scenarios. With `needsAll`, each must have been exercised. */
+/** Derives the verdict from the scenarios' outcomes. With `needsAll`, every scenario must have been exercised. */
 export function conclude(
   scenarios: readonly Pick<ServiceRunResult, 'outcome'>[],
   { needsAll }: { readonly needsAll: boolean },

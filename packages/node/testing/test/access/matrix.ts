@@ -1,5 +1,5 @@
-// Sends the requests of `requests.ts` under each of the ACLs of `ACLs.ts`, to Millrace or to Apache Kafka. Nobody logs in, so ACLs tell clients apart
-// by their address: each set of ACLs has a client with an address of its own, and all of them ask at the same time.
+// Sends the requests in `requests.ts` under each ACL set in `rules.ts`, to Millrace or Apache Kafka. Clients do not
+// authenticate, so each ACL set has a client with its own IP address. All clients run concurrently.
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -30,7 +30,9 @@ import {
 } from './requests.ts'
 import { EVERYTHING, RULE_SETS, type RuleSet } from './rules.ts'
 
-/** The settings of a node for the matrix. Without any ACL everything is allowed, so that the operator can begin. */
+/**
+ * The node's settings for this test. Resources without ACLs are open, so that the operator can do the initial setup.
+ */
 export const PROPERTIES = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
   'allow.everyone.if.no.acl.found': 'true',
@@ -45,10 +47,10 @@ const METADATA = {
   includeTopicAuthorizedOperations: false,
 }
 
-/** Much longer than an answer takes, also on a busy machine. */
+/** The response timeout, generous enough for a busy machine. */
 const ANSWER_MS = 120_000
 
-/** A connection that has one request at a time. */
+/** A connection with one request in flight at a time. */
 export class Peer {
   private readonly socket: Socket
   private answered: (answer: Buffer | null) => void = () => {}
@@ -120,7 +122,7 @@ class Operator {
     })
   }
 
-  /** Creates again what allowed requests have deleted. */
+  /** Recreates whatever the allowed requests have deleted. */
   async restore(): Promise<void> {
     const names = [TOPIC, OTHER_TOPIC, DOOMED_TOPIC]
     const topics = names.map((name) => ({
@@ -188,16 +190,16 @@ async function until(what: string, isDone: () => Promise<boolean>): Promise<void
   }
 }
 
-/** By ACL set and request, what a response says about access. */
+/** The authorization outcome of each request, by ACL set and request. */
 export type Answers = ReadonlyMap<string, ReadonlyMap<string, string>>
 
 export interface MatrixOptions {
   readonly ruleSets?: readonly RuleSet[]
-  /** Called after each answer. */
+  /** Called after each response. */
   readonly answered?: () => void
 }
 
-/** Asks the node at this port under the given ACL sets. */
+/** Sends all requests to the node at this port under each ACL set, and collects the outcomes. */
 export async function answersOf(port: number, options: MatrixOptions = {}): Promise<Answers> {
   const { ruleSets = RULE_SETS, answered = () => {} } = options
   const operator = await Peer.open(port, OPERATOR)
@@ -231,14 +233,14 @@ async function prepareAndAsk(
       for (const request of REQUESTS) if (request !== DELETION) await ask(client, request)
     }),
   )
-  // One after the other, because each of them must find the topic.
+  // Run the deletions sequentially, because the topic must exist for each of them.
   for (const client of clients) {
     await operator.restore()
     await ask(client, DELETION)
   }
 }
 
-/** The answers as text: for each request its different answers, each with the ACL sets that lead to it. */
+/** Formats the outcomes: for each request, its distinct outcomes and the ACL sets that produce each. */
 export function report(answers: Answers): string {
   const lines: string[] = []
   for (const { name } of REQUESTS) {

@@ -8,13 +8,13 @@ const DENIALS: ReadonlySet<number> = new Set([
   ErrorCode.SECURITY_DISABLED,
 ])
 
-/** The fields that name a resource. Ids and addresses differ between clusters. */
+/** The fields that name a resource. IDs and addresses are not compared, because they differ between clusters. */
 const NAMES: ReadonlySet<string> = new Set(['name', 'topic', 'topicName', 'groupId', 'transactionalId', 'resourceName'])
 const INTERNAL = /^__/
 
 /**
- * What a response says about access: which resources it names, which of them are denied, and the listed operations. All other errors are the
- * same here, because they depend on the state of the cluster.
+ * Reduces a response to its authorization facts: the resources it names, which are denied, and the authorized
+ * operations. Other errors are ignored, because they depend on the cluster's state.
  */
 export function normalForm(response: unknown): string {
   return facts(response).join(' ')

@@ -1,5 +1,4 @@
-// One or more requests for every API, with which the matrix of `matrix.ts` is generated. When they are allowed they change nothing that others see, except
-// for the last one.
+// The requests that `matrix.ts` sends, at least one per API. Only the last one has effects that other clients can see.
 import { ZERO_UUID } from '@millrace/base'
 import * as protocol from '@millrace/protocol'
 import type { Api } from '@millrace/protocol'
@@ -37,7 +36,7 @@ function ask<Q>(api: Api<Q>, version: number, request: Q, variant = ''): void {
   cases.push({ name: `${api.name}${variant && ` ${variant}`}`, api, version, request })
 }
 
-/** The same fields for the existing topic and for one that does not exist. */
+/** Builds the same request entry for an existing topic and for a missing one. */
 function each<T>(partitionsOf: () => T): { name: string; partitions: T[] }[] {
   return TOPICS.map((name) => ({ name, partitions: [partitionsOf()] }))
 }
@@ -356,5 +355,5 @@ ask(protocol.DeleteTopicsApi, 6, {
 })
 
 export const REQUESTS: readonly AccessRequest[] = cases
-/** The only request that changes what others see. `restore` makes the topic again. */
+/** The topic deletion, the only request that affects other clients. `restore` recreates the topic. */
 export const DELETION = cases.at(-1) as AccessRequest

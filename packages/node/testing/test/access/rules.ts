@@ -26,7 +26,7 @@ function acl(
   return { permission, resourceType, operation, resourceName, pattern: 'literal' }
 }
 
-/** Everything on every resource. */
+/** ACLs that allow every operation on every resource. */
 export const EVERYTHING = OPERATIONS.map(([type]) => acl('allow', type, ALL))
 
 function nameOf(numbers: Readonly<Record<string, number>>, number: number): string {

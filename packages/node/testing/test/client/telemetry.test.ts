@@ -22,7 +22,7 @@ const spansNamed = (name: string): ReadableSpan[] => exporter.getFinishedSpans()
 const ids = (name: string): string[] => spansNamed(name).map((span) => span.spanContext().spanId)
 const parents = (name: string): unknown[] => spansNamed(name).map((span) => span.parentSpanContext?.spanId)
 
-/** The counts of a topic, by metric and `error.type`. */
+/** Returns a topic's recorded counts, by metric and `error.type`. */
 async function measured(topic: string): Promise<Record<string, number>> {
   const counts: Record<string, number> = {}
   const { scopeMetrics } = (await reader.collect()).resourceMetrics

@@ -1,4 +1,4 @@
-// Ends clusters in all possible ways. Afterwards nothing may keep the process running.
+// Shuts clusters down in every possible way. Afterwards, nothing may keep the process alive.
 import { createClient } from '@millrace/client'
 import { createTestCluster, freePorts, type TestCluster } from '../../src/index.ts'
 

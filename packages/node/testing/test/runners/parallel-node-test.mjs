@@ -1,2 +1,2 @@
-// The same tests in another process, at the same time.
+// Runs the same tests concurrently in a second process.
 await import('./node-test.mjs')

@@ -3,7 +3,7 @@ import { createTestCluster } from '@millrace/testing'
 export default async function start() {
   const cluster = await createTestCluster({ topics: { shared: {} } })
   process.env.KAFKA_BROKERS = cluster.bootstrap.join(',')
-  // Vitest calls what is returned at the end, jest the function of its option globalTeardown.
+  // For teardown, Vitest calls the returned function, and Jest's `globalTeardown` calls the global one.
   globalThis.closeSharedCluster = () => cluster.close()
   return globalThis.closeSharedCluster
 }
