@@ -1,5 +1,5 @@
-// The example of docs/connect/index.md: what deploy/connect.yaml starts in containers runs here with servers of this machine. The table and the
-// connectors are those of the example.
+// Tests the example in docs/connect/index.md, with its table and connectors. It uses local servers instead of the
+// containers in deploy/connect.yaml.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -17,7 +17,6 @@ import { freePort } from '../test/dev-ports.ts'
 const root = fileURLToPath(new URL('../../../', import.meta.url))
 const ROWS = 10
 
-/** A connection to a database of the server. */
 async function connect({ settings }: TestServer, database: string): Promise<Client> {
   const { HOST: host = '', PORT: port, USER: user = '', PASSWORD: password = '' } = settings
   const client = new Client({ host, port: Number(port), user, password, database })
@@ -107,7 +106,7 @@ it.skipIf(!HAS_SERVERS)('copies each row into another database and into an index
       () => false,
     )
   const inIndex = (id: number) => async (): Promise<boolean> => (await fetch(`${endpoint}/orders/_doc/${id}`)).ok
-  // The row that the table has from the start.
+  // Wait for the table's initial row to be copied.
   await Promise.all([until(inCopy(1)), until(inIndex(1))])
   for (let row = 1; row <= ROWS; row++) {
     const { rows } = await shop.query<{ id: number }>(

@@ -1,7 +1,7 @@
 import { commandText, MillraceError } from '@millrace/base'
 import type { Client, NewOffset, TopicPartition } from '@millrace/client'
 
-/** The first offsets or the ends of partitions. Throws for a partition that does not exist or has no leader. */
+/** Returns the start or end offsets of partitions. Throws if a partition does not exist or has no leader. */
 export async function boundaryOffsets(
   admin: Client['admin'],
   topicPartitions: readonly TopicPartition[],
@@ -25,7 +25,10 @@ export function partitionText({ topic, partition }: TopicPartition): string {
   return `topic ${topic} partition ${partition}`
 }
 
-/** Tells a mistyped filter from an empty result. A user who may not describe the topic gets the empty result. */
+/**
+ * Throws if the topic does not exist, so that a typo is not mistaken for an empty result. Does nothing if the user may
+ * not describe the topic.
+ */
 export async function requireTopic({ admin }: Client, topic: string): Promise<void> {
   await admin.describeTopic(topic).catch((error: Error & { readonly codeName?: string }) => {
     if (error.codeName === 'TOPIC_AUTHORIZATION_FAILED') return

@@ -6,7 +6,7 @@ export function parseSize(text: string): number {
   return parseBytes(text, { isRate: false })
 }
 
-/** Reads a size per second. */
+/** Parses a rate in bytes per second. */
 export function parseRate(text: string): number {
   return parseBytes(text, { isRate: true })
 }

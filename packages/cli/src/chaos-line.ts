@@ -2,11 +2,11 @@ import { countText, stopwatchText } from '@millrace/base'
 import type { ChaosProgress } from '@millrace/chaos'
 import { commandProcess } from './command-process.ts'
 
-/** Without a terminal a line is printed at least this often. */
+/** The maximum interval between status lines when the output is not a terminal. */
 const QUIET_MS = 10_000
 /** How often the progress is reported. */
 const TICK_MS = 1_000
-/** The harness's event loop delay stays below this on a machine with enough CPU time. */
+/** If the harness's event loop delay exceeds this, the machine is short of CPU time. */
 const BUSY_MS = 1_000
 const PHASES: Readonly<Record<ChaosProgress['phase'], string>> = {
   starting: 'starting the cluster and the clients',
@@ -16,7 +16,10 @@ const PHASES: Readonly<Record<ChaosProgress['phase'], string>> = {
   checking: 'checking the client history',
 }
 
-/** Shows on standard error the status of a chaos run: one changing line in a terminal, otherwise a line for each change of the faults. */
+/**
+ * Shows the status of a chaos run on standard error. A terminal shows one updating line. Other outputs get a new line
+ * whenever the faults change.
+ */
 export class ChaosLine {
   private readonly stderr = commandProcess().stderr
   private readonly isTerminal = this.stderr.isTTY
@@ -39,7 +42,7 @@ export class ChaosLine {
     this.shown = what
   }
 
-  /** Removes the changing line, and warns if this machine was too busy for a fair run. */
+  /** Clears the status line, and warns if this machine was too busy for reliable results. */
   end(): void {
     if (this.isTerminal) this.stderr.write('\r\x1b[K')
     if (this.maxLateMs < BUSY_MS) return

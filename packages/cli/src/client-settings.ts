@@ -2,10 +2,13 @@ import { MillraceError, nearestName, parseProperties, variableValue } from '@mil
 import { type ClientConfig, clientConfig } from '@millrace/client'
 import { readText } from './text-encoding.ts'
 
-/** The options that say how to connect to a cluster. None has a secret, because other users of the machine can see the arguments of a process. */
+/**
+ * The command-line options for connecting to a cluster. None takes a secret, because other users of the machine can see
+ * a process's arguments.
+ */
 export interface ConnectionOptions {
   readonly bootstrap?: string
-  /** A properties file of Kafka's clients. */
+  /** The path of a Kafka client properties file. */
   readonly commandConfig?: string
 }
 
@@ -13,9 +16,9 @@ export interface ConnectionOptions {
 export type ConnectionSettings = ClientConfig & { readonly bootstrap: readonly string[] }
 
 const DEFAULT_BOOTSTRAP = '127.0.0.1:9092'
-/** The setting with the addresses, and the name that librdkafka has for it, too. */
+/** The setting for the bootstrap addresses, and its librdkafka alias. */
 const ADDRESSES = ['bootstrap.servers', 'metadata.broker.list']
-/** `MILLRACE_CLIENT_SASL_MECHANISM` is `sasl.mechanism`. */
+/** Matches environment variables that hold client settings: `MILLRACE_CLIENT_SASL_MECHANISM` sets `sasl.mechanism`. */
 const VARIABLE = /^MILLRACE_CLIENT_([A-Z_]+)$/
 
 /** Reads the connection settings. Precedence: options, then environment variables, then the file. */
@@ -35,7 +38,10 @@ export function givenSettings(commandConfig: string | undefined): Readonly<Recor
   return { ...fileSettings(commandConfig), ...variables(process.env) }
 }
 
-/** If the brokers are under another key, or the file has another format, the command must not silently fall back to the local cluster. */
+/**
+ * Detects a misspelled `bootstrap.servers` key or a file in the wrong format. Otherwise the command would silently fall
+ * back to the local cluster.
+ */
 function checkOtherNames(keys: readonly string[], commandConfig = 'the environment'): void {
   const isOther = (key: string): boolean => key !== 'bootstrap.servers' && nearestName(key, ADDRESSES) !== null
   const other = keys.find((key) => key.startsWith('{') || isOther(key))

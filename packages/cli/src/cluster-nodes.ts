@@ -2,12 +2,12 @@ import { type Admin, createClient } from '@millrace/client'
 import type { ConnectionSettings } from './client-settings.ts'
 
 const QUORUM_TIMEOUT_MS = 3_000
-/** A broker that relays a request waits 8 seconds for the other node. */
+/** The request timeout must exceed the 8 seconds that a broker waits when it relays a request to another node. */
 const NODE_LIMITS = { requestTimeoutMs: 15_000, retryTimeoutMs: 2_000 }
 
 /**
  * Returns the IDs of all brokers and controllers, including those that are down. If the quorum cannot be described,
- * the controllers are those that a broker's settings name, and `onIncomplete` gets the reason.
+ * reads the controllers from a broker's settings instead and passes the error to `onIncomplete`.
  */
 export async function findNodes(admin: Admin, onIncomplete: (error: Error) => void): Promise<readonly number[]> {
   const brokers = (await admin.describeCluster({ includeFenced: true })).brokers.map(({ id }) => id)

@@ -34,8 +34,8 @@ import { addConnect, addConnector } from './command-line/connectors.ts'
 /** Runs one command. If it fails, the process prints the reason on standard error and exits with code 1, or 2 for invalid arguments. */
 export async function runCommandLine(argv: readonly string[]): Promise<void> {
   const program = createProgram()
-  // Schemas have versions, so that `schema show orders-value --version 2` does not ask for the one of this program.
-  // `chaos` would take the options that it shares with `chaos service`.
+  // Keep parent commands from consuming a subcommand's options. Otherwise `schema show orders-value --version 2` would
+  // print the program's version, and `chaos` would take the options that it shares with `chaos service`.
   if (argv[2] === 'schema' || (argv[2] === 'chaos' && argv[3] === 'service')) program.enablePositionalOptions()
   try {
     await program.parseAsync(withPlainTopic(program, argv))
@@ -100,12 +100,14 @@ function commanderOutput(): OutputConfiguration {
   return { writeOut: (text) => void stdout.write(text), writeErr: (text) => void stderr.write(text) }
 }
 
-/** Where a command is about one topic, `--topic orders` means `orders`, as people type it for Kafka's tools. */
+/**
+ * Rewrites `--topic orders` to the positional argument `orders`, because users of Kafka's tools type it out of habit.
+ */
 function withPlainTopic(program: Command, argv: readonly string[]): readonly string[] {
   const command = program.commands.find((one) => one.name() === argv[2])
   if (command === undefined || !['topic', 'produce', 'consume'].includes(command.name())) return argv
   const options = [command, ...command.commands].flatMap((one) => one.options)
-  // The text after --value, for example, stays as it is.
+  // Never rewrite the value of another option, such as the text after --value.
   const isValue = (at: number): boolean =>
     options.some(({ required, short, long }) => required && [short, long].includes(argv[at - 1]))
   return argv.flatMap((one, at) => {
@@ -114,7 +116,7 @@ function withPlainTopic(program: Command, argv: readonly string[]): readonly str
   })
 }
 
-/** After an error each command names its own help. */
+/** Makes each command point to its own --help after a usage error. */
 function pointToHelp(command: Command, path: string): void {
   const what = command.commands.length > 0 ? 'commands' : 'options'
   command.showHelpAfterError(withProgramName(`(${path} --help lists the ${what})`))

@@ -3,7 +3,7 @@ import type { Readable, Writable } from 'node:stream'
 
 type Output = Writable & { readonly isTTY: boolean; readonly columns: number }
 
-/** What a command uses of its process. Commands that run a server need a process of their own, and use `process` directly. */
+/** The subset of `process` that commands use. Server commands need a real process, and use `process` directly. */
 export interface CommandProcess {
   readonly stdin: Readable & { readonly isTTY: boolean; readonly fd: number }
   readonly stdout: Output

@@ -12,16 +12,16 @@ export interface ConfirmOptions {
 }
 
 interface Confirmation {
-  /** For example `Delete topic orders?`. */
+  /** The question to ask, such as `Delete topic orders?`. */
   readonly question: string
   /**
-   * Returns sentences that say what will be lost and who uses it, or none if the change is harmless. It is not called
-   * for scripts, which therefore need no further requests or permissions.
+   * Returns sentences that describe what will be lost and who uses it, or none if the change is harmless. It is not
+   * called in non-interactive runs, so scripts need no extra requests or permissions.
    */
   readonly effects: () => readonly string[] | Promise<readonly string[]>
 }
 
-/** Whether the command shows its effects first, either as a dry run or to a person who can see and answer a question. */
+/** Whether the command previews its effects, which it does in a dry run and before an interactive confirmation. */
 export function showsEffects({ yes, dryRun }: ConfirmOptions): boolean {
   const { stdin, stderr } = commandProcess()
   return dryRun === true || (yes !== true && stdin.isTTY && stderr.isTTY)
@@ -45,7 +45,7 @@ export async function confirm(options: ConfirmOptions, confirmation: Confirmatio
   })
 }
 
-/** Asks on standard error. The end of the input counts as no. */
+/** Prompts on standard error. End of input counts as "no". */
 export async function askYesOrNo(question: string, signal?: AbortSignal): Promise<boolean> {
   printError(`${displayName(question)} [y/N] `)
   const { stdin } = commandProcess()
@@ -56,7 +56,10 @@ export async function askYesOrNo(question: string, signal?: AbortSignal): Promis
   return /^y(es)?$/i.test(value.trim())
 }
 
-/** The sentences of a lookup, or one that says why they are missing. A user may delete more than they may describe. */
+/**
+ * Returns the effects that `lookup` finds, or a sentence saying why it failed. A user may be allowed to delete a
+ * resource but not to describe it.
+ */
 export function orUnknown(what: string, lookup: Promise<readonly string[]>): Promise<readonly string[]> {
   return lookup.catch((error: Error) => [`${what} are unknown: ${error.message}`])
 }

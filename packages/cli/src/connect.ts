@@ -9,7 +9,7 @@ export interface ClusterOptions extends ConnectionOptions {
   readonly json?: boolean
 }
 
-/** Long enough for the election of a leader, and not too long for a user whose cluster is not running. */
+/** Long enough to outlast a leader election, but short enough to fail quickly if the cluster is down. */
 const RETRY_TIMEOUT_MS = 5_000
 const CLOSE_TIMEOUT_MS = 5_000
 
@@ -40,7 +40,7 @@ export async function withClient<T>(
   }
 }
 
-/** The error of a call with one item. "1 of 1 failed" would tell the user nothing. */
+/** Unwraps the `BatchError` of a single-item call, because "1 of 1 failed" tells the user nothing. */
 function withoutCount(error: unknown): unknown {
   return error instanceof BatchError && error.outcomes.length === 1 ? error.cause : error
 }
@@ -50,7 +50,7 @@ function clientFor(connection: ConnectionSettings, { bootstrap, commandConfig }:
     return createClient({ retryTimeoutMs: RETRY_TIMEOUT_MS, ...connection })
   } catch (error) {
     const { message, fix } = error as MillraceError
-    // Everything else was checked when the settings were read.
+    // Only address errors are expected here. The other settings were validated when they were read.
     if (!/host:port|addresses/.test(message)) throw error
     const advice = fix ?? 'Give host:port.'
     throw bootstrap !== undefined || commandConfig === undefined
@@ -59,10 +59,10 @@ function clientFor(connection: ConnectionSettings, { bootstrap, commandConfig }:
   }
 }
 
-/** The default hint for errors that have no better one. */
+/** The generic hint of a `ConnectionError` that has no specific advice. */
 const GENERAL_FIX = new ConnectionError('').fix
 
-/** Whether a connection failed, directly or as the cause of a timeout, for no known reason. */
+/** Whether the error is a connection failure with no known cause, or a timeout caused by such a failure. */
 function isUnreachable(error: unknown): boolean {
   if (error instanceof ConnectionError) return error.fix === GENERAL_FIX
   return (error instanceof TimeoutError || error instanceof MillraceError) && isUnreachable(error.cause)

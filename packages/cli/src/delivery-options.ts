@@ -13,7 +13,10 @@ export interface DeliveryOptions {
 
 type Delivery = ({ readonly deliverAfter: number } | { readonly deliverAt: number }) & { readonly scheduleId?: string }
 
-/** The fields that schedule a record; null without these options. A single record always has an ID, so that the command can print it. */
+/**
+ * Returns the fields that schedule a record, or null if no delivery option was given. A single record is always given a
+ * schedule ID, so that the command can print it.
+ */
 export function parseDelivery(options: DeliveryOptions): Delivery | null {
   const { scheduleId, value } = options
   const due = parseDue(options)

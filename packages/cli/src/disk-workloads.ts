@@ -1,4 +1,4 @@
-// The write patterns of a log directory, through the same `Disk` calls that the journal and the segments use.
+// Reproduces the write patterns of a log directory, using the same `Disk` calls as the journal and the segments.
 import { randomBytes } from 'node:crypto'
 import type { Disk, Done, File, OpenMode } from '@millrace/base'
 
@@ -13,7 +13,7 @@ const LARGE_WRITE_BYTES = MIB
 /** The space that the workloads need. */
 export const WORKLOAD_BYTES = JOURNAL_BYTES + SEGMENT_BYTES
 
-/** The figures of one workload, in which each write is durable before the next one starts. */
+/** The measurements of one workload. Each write is durable before the next one starts. */
 export interface WriteFigures {
   readonly writes: number
   readonly writesPerSecond: number
@@ -57,7 +57,7 @@ export async function measureDisk(options: WorkloadOptions): Promise<DiskFigures
   const run = async (name: keyof DiskFigures, ...writers: readonly Write[]): Promise<WriteFigures> => {
     options.onProgress(WORKLOADS[name])
     const running = writers.map((write) => repeat(write, options))
-    // After a failure, the files are closed only when no write is in progress.
+    // Even after a failure, wait for all writes to finish before the files are closed.
     await Promise.allSettled(running)
     return (await Promise.all(running))[0] as WriteFigures
   }

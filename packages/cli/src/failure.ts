@@ -4,14 +4,14 @@ import { commandProcess } from './command-process.ts'
 import { withProgramName } from './program-name.ts'
 import { printError, displayName } from './output.ts'
 
-/** Wrong arguments: the process ends with exit code 2. */
+/** An error for invalid arguments, which makes the process exit with code 2. */
 export class UsageError extends MillraceError {
   constructor(message: string, fix: string) {
     super('CONFIG_INVALID', message, { fix })
   }
 }
 
-/** The error of a command that has done a part of its work. `done` is a sentence that says which. */
+/** Wraps the error of a command that failed partway. `done` is a sentence that describes the completed work. */
 export function partlyDone(done: string, error: unknown): MillraceError {
   const { message, fix } = error as { message?: string; fix?: string | null }
   const problem = `${done} The rest failed: ${displayName(message ?? String(error))}`
@@ -30,7 +30,8 @@ const OF_CLIENT = /^(?:Kafka|Batch|SendAll|Connection|Timeout|Protocol)Error$/
 /** Prints the message of an error and what to do about it. */
 export function report(error: unknown): void {
   const { name = '', message = String(error), fix } = error as { name?: string; message?: string; fix?: string | null }
-  // The errors of the client have one line. Other lines in them would come from a server.
+  // Escape line breaks in client errors. The client's own messages are single lines, so any line break came from a
+  // server.
   printError(`${withProgramName(OF_CLIENT.test(name) ? displayName(message) : message)}\n`)
   if (typeof fix === 'string') printError(`${withProgramName(fix)}\n`)
   if (process.env['MILLRACE_STACK'] !== undefined && error instanceof Error) printError(`${error.stack}\n`)

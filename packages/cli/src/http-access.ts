@@ -3,7 +3,10 @@ import { passwordOrToken } from '@millrace/client/internal'
 import { get as getPlain, type RequestOptions } from 'node:http'
 import { get as getSecure } from 'node:https'
 
-/** How a command reads the HTTP endpoints of nodes, which accept the credentials of the Kafka listeners. */
+/**
+ * The TLS settings and credentials for the nodes' HTTP endpoints, which accept the same credentials as the Kafka
+ * listeners.
+ */
 export interface HttpAccess {
   /** Null for endpoints without TLS. */
   readonly tls: TlsOptions | null
@@ -26,7 +29,7 @@ export async function httpAccess({ tls, sasl: given }: ConnectionOptions): Promi
   return { tls: options, authorization: `Basic ${credentials}` }
 }
 
-/** Rejects with the error of the connection. */
+/** Sends a GET request. Rejects if the connection fails. */
 export function httpGet(url: string, access: HttpAccess, timeoutMs: number): Promise<EndpointResponse> {
   const { checkName = true, ...tls } = access.tls ?? {}
   const options: RequestOptions = {

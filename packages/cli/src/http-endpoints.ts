@@ -4,7 +4,7 @@ import { UsageError } from './failure.ts'
 import { type HttpAccess, httpGet } from './http-access.ts'
 import { displayName } from './output.ts'
 
-/** The HTTP endpoint of a node. `url` is null if it has none, or if the node could not be asked for it (`failure`). */
+/** The HTTP endpoint of a node. `url` is null if the node has no endpoint or the lookup failed (see `failure`). */
 export interface HttpEndpoint {
   readonly node: number
   readonly url: string | null
@@ -31,7 +31,7 @@ export async function httpEndpoints({ admin }: Client, access: HttpAccess): Prom
   )
 }
 
-/** If the endpoint listens on all interfaces its host is that of the broker. */
+/** Builds an endpoint's URL. If it listens on all interfaces, uses the broker's advertised host. */
 function endpointUrl(listener: string, { host }: BrokerDescription, { tls }: HttpAccess): string | null {
   const address = parseAddress(listener)
   if (address === null) return null
@@ -39,7 +39,7 @@ function endpointUrl(listener: string, { host }: BrokerDescription, { tls }: Htt
   return `${tls === null ? 'http' : 'https'}://${formatAddress(own)}`
 }
 
-/** The endpoints of `--http host:port,...`. Their node ids are unknown (-1). Throws `UsageError`. */
+/** Parses `--http host:port,...` into endpoints with an unknown node ID (-1). Throws `UsageError` for invalid input. */
 export function namedEndpoints(text: string, access: HttpAccess): readonly HttpEndpoint[] {
   return text.split(',').map((item) => {
     const url = item.includes('://') ? item.trim() : `${access.tls === null ? 'http' : 'https'}://${item.trim()}`
@@ -72,12 +72,12 @@ interface ErrorBody {
   readonly coordinator?: Coordinator | null
 }
 
-/** Throws `HttpRejection`, or `MillraceError` UNREACHABLE. */
+/** Fetches JSON from an endpoint. Throws `HttpRejection`, or `MillraceError` UNREACHABLE. */
 export async function getJson<T>(endpoint: HttpEndpoint, path: string): Promise<T> {
   return read(endpoint, path, (body) => JSON.parse(body) as T)
 }
 
-/** The same for a response that is not JSON, such as that of `/metrics`. */
+/** Like `getJson`, but for a plain text response such as `/metrics`. */
 export async function getText(endpoint: HttpEndpoint, path: string): Promise<string> {
   return read(endpoint, path, (body) => body)
 }

@@ -3,20 +3,21 @@ const RETURN = 0x0d
 const TAB = 0x09
 const SPACE = 0x20
 const CHUNK_BYTES = 64 * 1024
-/** Larger than any request that a broker accepts. */
+/** The line length limit, which is larger than any request that a broker accepts. */
 const MAX_LINE_BYTES = 100 * 1024 * 1024
 
 /** Lines that were read together. */
 export interface LineChunk {
-  /** The number of the first one, counted from 1. */
+  /** The 1-based number of the first line. */
   readonly first: number
-  /** Their bytes without the line end; null for a line that is too long for a record. */
+  /** The lines without their line endings. A line that is too long for a record is null. */
   readonly lines: readonly (Buffer | null)[]
 }
 
 /**
- * Splits a stream into lines. Reads a chunk only when the caller asks for the next lines. The last line needs no newline. Lines end in LF or CR LF, unless
- * a carriage return belongs to the line (`keepsReturns`). In text without any LF they end in CR.
+ * Splits a stream into lines, reading chunks on demand. The last line needs no newline.
+ *
+ * Lines end in LF or CRLF. With `keepsReturns`, the CR stays part of the line. Input without any LF is split at CR.
  */
 export async function* inputLines(
   input: AsyncIterable<Buffer> | Iterable<Buffer>,
@@ -72,7 +73,7 @@ class PartialLine {
     const line = isTooLong ? null : this.pieces.length === 0 ? last : Buffer.concat([...this.pieces, last])
     this.pieces = []
     this.bytes = 0
-    // A line with a zero byte is not text, so that its last byte is no line end.
+    // A line that contains a zero byte is binary, so a trailing CR is data and is kept.
     return line?.at(-1) === RETURN && !this.keepsReturns && !line.includes(0) ? line.subarray(0, -1) : line
   }
 }

@@ -11,16 +11,16 @@ import type { LineChunk } from './input-lines.ts'
 import { printError, displayName, writeOut } from './output.ts'
 import { commandProcess } from './command-process.ts'
 
-/** Reading waits while this many bytes are not acknowledged. */
+/** Reading pauses while this many bytes are unacknowledged. */
 const MAX_UNACKNOWLEDGED_BYTES = 8 * 1024 * 1024
 /** The approximate overhead of a record in memory. */
 const RECORD_BYTES = 64
-/** After this time without an acknowledgement a message is printed. */
+/** A notice is printed if no acknowledgement arrives for this long. */
 const SILENCE_MS = 3_000
-/** If more lines failed than this, only the first one is printed. */
+/** The maximum number of failed lines to list. If more fail, only the first is printed. */
 const MAX_LINES_LISTED = 10
 
-/** Errors that concern a single record. After them the next records are still sent. */
+/** Errors that affect only one record, so sending continues after them. */
 const RECORD_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.MESSAGE_TOO_LARGE,
   ErrorCode.RECORD_LIST_TOO_LARGE,
@@ -41,17 +41,17 @@ const TOO_LONG = new MillraceError('REQUEST_REFUSED', 'the line is longer than 1
 })
 
 export interface LineProducerOptions {
-  /** Converts a line into a record. `number` counts from 1. An error that it throws concerns only this line. */
+  /** Converts a line to a record. `number` is 1-based. If it throws, only this line fails. */
   readonly record: (line: Buffer, number: number) => ProducerRecord
   /** Prints a line of JSON for each record. */
   readonly json: boolean
-  /** Called when nothing more is sent after a failure. */
+  /** Called when a failure has stopped the sending. */
   readonly stopped: () => void
 }
 
 interface Entry {
   readonly line: number
-  /** Or why the line cannot become one. */
+  /** The line's record, or the error from converting it. */
   readonly record: ProducerRecord | Error
 }
 
@@ -77,7 +77,7 @@ export class LineProducer {
     this.options = options
   }
 
-  /** Sends lines; resolves when the next ones may follow. After `stop` lines are only counted. */
+  /** Sends lines, and resolves when ready for more. After `stop`, it only counts them. */
   async add({ first, lines }: LineChunk): Promise<void> {
     const entries = lines.flatMap((line, at): readonly Entry[] =>
       line?.length === 0 ? [] : [{ line: first + at, record: this.record(line, first + at) }],
@@ -107,14 +107,13 @@ export class LineProducer {
     }
   }
 
-  /** Stops sending. */
   stop(): void {
     this.stopping = true
   }
 
   /**
-   * Waits for all acknowledgements and prints the totals. Resolves with an error about the records
-   * that were not written, or null. `readToEnd`: the whole input was read.
+   * Waits for all acknowledgements and prints the totals. Returns an error that describes the unwritten records, or
+   * null. `readToEnd` says whether the whole input was read.
    */
   async end(readToEnd: boolean): Promise<MillraceError | null> {
     await this.producer.flush()
@@ -212,7 +211,10 @@ function print(values: readonly unknown[]): Promise<void> {
   return writeOut(values.map((value) => `${JSON.stringify(value)}\n`).join(''))
 }
 
-/** Counts records and prints the total on standard error at the end, and once per second if it is a terminal. */
+/**
+ * Counts records and prints the total on standard error at the end. On a terminal, it also updates the count every
+ * second.
+ */
 class Progress {
   private readonly verb: string
   private readonly startedAt = performance.now()

@@ -6,22 +6,22 @@ const MIB = 2 ** 20
 /** The memory that a supervisor process needs. */
 const SUPERVISOR_BYTES = 64 * MIB
 
-/** The arguments with which a process for a node is started. */
+/** The memory-related arguments for starting a node's process. */
 export interface MemoryArguments {
   readonly ofNode: readonly string[]
   readonly ofServer: readonly string[]
 }
 
-/** What this process and those that it starts may use together: `given`, or the limit of its control group. Null if there is none. */
+/** Returns the memory limit for this process and its children: `given`, or else the cgroup limit, or else null. */
 export function memoryLimit(given?: number): number | null {
   return given ?? ownResources().memoryBytes
 }
 
-/** Fits the budgets of this process into a limit. Call it before its parts are created. Without a limit nothing changes. */
+/** Scales this process's memory budgets to fit the limit, if there is one. Call it before creating any component. */
 export function fitInto(limitBytes: number | null, users: MemoryUsers, log?: Logger): void {
   if (limitBytes === null) return
   limitMemory(limitBytes, users)
-  // The size of the heap is fixed when a process starts.
+  // The maximum heap size cannot be changed after startup, so only adjust how fast the heap grows.
   if (!isGiven('heap-growing-percent'))
     setFlagsFromString(`--heap-growing-percent=${heapBudget(limitBytes).growingPercent}`)
   log?.info({ limitBytes }, 'caches and buffers are sized for the memory limit')
@@ -32,17 +32,22 @@ export function fitInto(limitBytes: number | null, users: MemoryUsers, log?: Log
   )
 }
 
-/** What each of several processes with one limit may use. */
+/** Divides a memory limit among several processes. */
 export function memoryPerProcess(limitBytes: number | null, processes: number): number | null {
   return limitBytes === null ? null : Math.max(MIB, Math.floor((limitBytes - SUPERVISOR_BYTES) / processes))
 }
 
-/** What each process of `millrace dev` may use. One node runs inside of the command; several run beside it and its console. */
+/**
+ * Returns the memory share of each `millrace dev` process. A single node runs in-process. Multiple nodes share the
+ * limit with the command's own process and its console.
+ */
 export function devShare(nodes: number): number | null {
   return nodes === 1 ? memoryLimit() : memoryPerProcess(memoryLimit(), nodes + 1)
 }
 
-/** Passes a node its share. Otherwise it would assume the whole cgroup limit. */
+/**
+ * Returns the arguments that limit a node to its memory share. Without them, it would assume the whole cgroup limit.
+ */
 export function memoryArguments(shareBytes: number | null): MemoryArguments {
   if (shareBytes === null) return { ofNode: [], ofServer: [] }
   const heapMib = Math.floor(heapBudget(Math.max(shareBytes, MIN_NODE_BYTES)).maxBytes / MIB)
@@ -52,7 +57,7 @@ export function memoryArguments(shareBytes: number | null): MemoryArguments {
   }
 }
 
-/** Whether the user has set an option of V8. */
+/** Whether the user has set this V8 option. */
 function isGiven(option: string): boolean {
   return [process.env['NODE_OPTIONS'] ?? '', ...process.execArgv].join(' ').replaceAll('_', '-').includes(`--${option}`)
 }

@@ -2,17 +2,17 @@ const PEER_OFFSET = 10_000
 const HTTP_OFFSET = 20_000
 const SPARE_OFFSET = 30_000
 
-/** The port for connections between nodes, at a fixed distance from the one for clients, on which clients rely. */
+/** Returns the inter-node port, at a fixed offset from the client port. Other programs rely on this offset. */
 export function peerPort(port: number): number {
   return atOffset(port, PEER_OFFSET)
 }
 
-/** The same for the port of the HTTP endpoint. */
+/** Returns the HTTP port, at a fixed offset from the client port. */
 export function httpPort(port: number): number {
   return atOffset(port, HTTP_OFFSET)
 }
 
-/** The same for a listener for clients that `millrace dev` adds by itself. */
+/** Returns the port of the extra client listener that `millrace dev` adds automatically. */
 export function sparePort(port: number): number {
   return atOffset(port, SPARE_OFFSET)
 }

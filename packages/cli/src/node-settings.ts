@@ -16,7 +16,7 @@ import { exposedSecrets } from './secrets.ts'
 import { parseOverrides } from './setting-units.ts'
 import { encodingWarning } from './text-encoding.ts'
 
-/** The sources of a node's settings that the user chooses; the third is the environment. */
+/** The command-line sources of a node's settings. Settings also come from environment variables. */
 export interface SettingsOptions {
   readonly config?: string
   readonly override?: readonly string[]
@@ -33,7 +33,7 @@ export function nodeSettings({ config, override }: SettingsOptions): NodeSetting
   const file = config === undefined ? { settings: [], warning: null } : inFile(config)
   const { settings, ignored } = environmentSettings(process.env)
   const flags = parseOverrides(override)
-  // Problems are sorted by line, so line numbers continue across sources.
+  // Number the lines consecutively across all sources, because problems are sorted by line.
   const all = [...withVariables(file.settings, settings), ...flags].map((setting, at) => ({ ...setting, line: at + 1 }))
   const read = requireLogins(readSettings(all, hostname()))
   const advice = (key: string): string =>
@@ -46,7 +46,10 @@ export function nodeSettings({ config, override }: SettingsOptions): NodeSetting
   }
 }
 
-/** Bitnami's image takes its users from a variable. Whoever sets it expects that clients must log in. */
+/**
+ * Rejects a configuration that sets Bitnami's `KAFKA_CLIENT_USERS` but has no SASL listener, because the operator
+ * evidently expects clients to log in.
+ */
 function requireLogins(read: ReadConfig): ReadConfig {
   const origin = 'KAFKA_CLIENT_USERS'
   const { config } = read
@@ -91,8 +94,8 @@ function inFile(path: string): { readonly settings: readonly Property[]; readonl
 const DIRECTORY_KEYS = ['log.dirs', 'log.dir', 'metadata.log.dir']
 
 /**
- * Earlier versions read all files as UTF-8. A node whose file is in Latin-1 has its data in directories with the replacement character in their names, and
- * keeps using them.
+ * Keeps using data directories that an earlier version created from a Latin-1 properties file. That version read the
+ * file as UTF-8, so the directory names contain U+FFFD.
  */
 function withUsedDirectories(settings: readonly Property[], file: Buffer): readonly Property[] {
   if (isUtf8(file)) return settings

@@ -3,26 +3,26 @@ import { LIMIT_TABLE, overrideLimits } from '@millrace/base'
 import type { NodeConfig } from '@millrace/server'
 import { parseInteger, USUAL_CONNECTIONS } from '@millrace/settings'
 
-/** Each open file keeps about 2 KB of memory, mostly in the kernel. */
+/** Each open file uses about 2 KB of memory, mostly in the kernel, so their number is capped. */
 const MAX_OPEN_SEGMENTS = 32_768
 
 /**
- * Lets the log directories keep more segments open if the process has descriptors to spare. A written segment must be synced before it is closed,
- * so a directory with more active partitions than open files syncs all the time.
+ * Raises the limit on open segments if the process has spare file descriptors. A dirty segment must be synced before it
+ * is closed, so a directory with more active partitions than open files would sync constantly.
  */
 export function raiseOpenFiles({ logDirs, listeners, properties }: NodeConfig): void {
   let limits: string
   try {
     limits = readFileSync('/proc/self/limits', 'utf8')
   } catch {
-    // Other systems than Linux keep the default.
+    // Only Linux has this file. Keep the default limit elsewhere.
     return
   }
   const names = listeners.map(({ name }) => name)
   overrideLimits({ openFiles: openFilesPerDirectory(limits, logDirs.length, maxConnections(names, properties)) })
 }
 
-/** The client connections for which descriptors are reserved. */
+/** Returns the number of client connections to reserve file descriptors for. */
 export function maxConnections(listeners: readonly string[], properties: ReadonlyMap<string, string>): number {
   let total = 0
   for (const name of listeners) {
@@ -34,8 +34,10 @@ export function maxConnections(listeners: readonly string[], properties: Readonl
 }
 
 /**
- * The directories share half of the descriptors that connections cannot take. A shortage closes no segment, so it would block writes until clients
- * disconnect. `limits` is the text of /proc/self/limits.
+ * Returns how many segments each log directory may keep open. `limits` is the text of /proc/self/limits.
+ *
+ * The directories share half of the descriptors that are not reserved for connections. The margin matters: running out
+ * of descriptors would block writes until clients disconnect.
  */
 export function openFilesPerDirectory(limits: string, logDirectories: number, connections: number): number {
   const descriptors = Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? 0)

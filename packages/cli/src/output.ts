@@ -3,7 +3,10 @@ import { sum, terminalText } from '@millrace/base'
 import { commandProcess } from './command-process.ts'
 import { withProgramName } from './program-name.ts'
 
-/** A name in a sentence or a table: one line without control characters. That holds in a pipe too, because `grep` and `head` print to a terminal. */
+/**
+ * Makes a name safe to print, as one line without control characters. This applies to pipes too, because `grep` or
+ * `head` may pass it on to a terminal.
+ */
 export function displayName(name: string): string {
   return terminalText(name)
 }
@@ -23,42 +26,44 @@ export function printJson(value: unknown): void {
   commandProcess().stdout.write(`${JSON.stringify(value)}\n`)
 }
 
-/** Prints a sentence for the user, also with --json. */
+/** Prints a message on standard error, so that it also appears with --json. */
 export function note(text: string): void {
   printError(`${withProgramName(text)}\n`)
 }
 
-/** The width of a terminal that does not report it. */
+/** The width to assume if the terminal does not report one. */
 const DEFAULT_COLUMNS = 80
 
 type Cell = string | number
 
 /**
- * Prints a table with aligned columns. Numbers are aligned to the right. In a terminal, long texts are folded so that the table fits; for other programs
- * each row is one line.
+ * Prints a table with aligned columns and right-aligned numbers. On a terminal, long text is wrapped to fit. In a pipe
+ * or file, each row stays on one line.
  */
 export function printTable(titles: readonly string[], rows: readonly (readonly Cell[])[]): void {
   const cells = rows.map((row) => row.map((cell) => (typeof cell === 'string' ? displayName(cell) : cell)))
   print(`${tableLines(titles, cells, terminalWidth()).join('\n')}\n`)
 }
 
-/** Data on standard output, which files and programs get unchanged. A terminal gets only the control characters in `kept`. */
+/**
+ * Returns the text unchanged for a pipe or file. For a terminal, escapes all control characters except those in `kept`.
+ */
 export function exactText(text: string, kept = ''): string {
   return commandProcess().stdout.isTTY ? terminalText(text, kept) : text
 }
 
-/** No limit for other programs. */
+/** Returns the terminal's width, or no limit if the output is not a terminal. */
 export function terminalWidth(): number {
   const { isTTY, columns } = commandProcess().stdout
   if (!isTTY) return Number.POSITIVE_INFINITY
-  // The terminal of a container without a window has 0 columns.
+  // A container's terminal reports 0 columns if no window is attached.
   return columns > 0 ? columns : DEFAULT_COLUMNS
 }
 
-/** A column of text is not made narrower than this. */
+/** The minimum width of a text column. */
 const MIN_WIDTH = 8
 
-/** The lines of a table that is `maxWidth` wide, unless its columns would become too narrow. */
+/** Formats a table to fit `maxWidth`, unless that would make its columns too narrow. */
 export function tableLines(
   titles: readonly string[],
   rows: readonly (readonly Cell[])[],
@@ -68,7 +73,7 @@ export function tableLines(
   const min = titles.map((title, at) => {
     const cells = rows.map((row) => row[at] ?? '')
     const numbers = cells.filter((cell) => /^\d*$/.test(String(cell))).map((cell) => String(cell).length)
-    // Titles such as LOG-END-OFFSET can be folded, too.
+    // Titles such as LOG-END-OFFSET can wrap at their hyphens.
     const words = title.split(/(?<=-)/).map((word) => word.length)
     return Math.max(...words, ...(numbers.length === cells.length ? numbers : [MIN_WIDTH]))
   })
@@ -95,7 +100,7 @@ function rowLines(row: readonly Cell[], widths: readonly number[], between: stri
   )
 }
 
-/** Breaks text after one of these characters, or anywhere if it has none. */
+/** Wraps text after any of the characters in `signs`, or mid-word if there is no such break. */
 export function wrapText(text: string, maxWidth: number, signs = [' ', ',', '/', ':', ';', '-']): readonly string[] {
   const width = Math.max(1, maxWidth)
   const lines: string[] = []
@@ -109,14 +114,20 @@ export function wrapText(text: string, maxWidth: number, signs = [' ', ',', '/',
   return [...lines, rest]
 }
 
-/** A column with a minimum width. If it `grows` it is as wide as its longest cell. The last column may have no width. */
+/**
+ * A table column with a minimum width, which is optional for the last column. With `grows`, it widens to fit its
+ * longest cell.
+ */
 export interface Column {
   readonly title: string
   readonly width?: number
   readonly grows?: boolean
 }
 
-/** Formats a table exactly as Kafka's tools do, so that scripts for those can read it. A missing value is a dash. In a terminal that is too narrow it is folded. */
+/**
+ * Formats a table exactly as Kafka's tools do, so that existing scripts can parse it. A missing value is shown as a
+ * dash. The table wraps only on a terminal that is too narrow.
+ */
 export function kafkaLines(
   columns: readonly Column[],
   rows: readonly (readonly (string | number | null)[])[],
@@ -134,7 +145,7 @@ export function kafkaLines(
   return lines.some((line) => line.trimEnd().length > maxWidth) ? tableLines(titles, cells, maxWidth) : lines
 }
 
-/** Draws a box around lines of text, and folds those that are too long for the terminal below their second column. */
+/** Draws a box around lines of text. A line that is too long for the terminal wraps, indented to its second column. */
 export function box(texts: readonly string[], columns = terminalWidth()): string {
   const maxWidth = columns - 4
   const lines = texts.flatMap((text) => {
@@ -148,14 +159,14 @@ export function box(texts: readonly string[], columns = terminalWidth()): string
 }
 
 /**
- * Decides what happens when standard output cannot be written. A reader that has seen enough (`| head`) closes the pipe, which is no
- * failure; a full disk is one. The command ends, unless its work is something else than its output (`outlivesReader`).
+ * Handles write errors on standard output. A closed pipe (`| head`) is not a failure, but a full disk is. In both cases
+ * the command exits, unless it has work to finish besides printing (`outlivesReader`).
  */
 export function watchReader({ outlivesReader }: { readonly outlivesReader: boolean }): void {
   let isReported = false
   commandProcess().stdout.on('error', (error: NodeJS.ErrnoException) => {
     const isReaderGone = error.code === 'EPIPE'
-    // Standard output stays open after an error, so each further write can fail again.
+    // Report the error only once, because every later write can fail again.
     if (!isReaderGone && !isReported) printError(`Standard output cannot be written: ${error.message}\n`)
     isReported = true
     if (!outlivesReader) commandProcess().exit(isReaderGone ? 0 : 1)
@@ -163,7 +174,9 @@ export function watchReader({ outlivesReader }: { readonly outlivesReader: boole
   })
 }
 
-/** Resolves when there is capacity for more output, or when writing failed, which `watchReader` handles. */
+/**
+ * Writes to standard output with backpressure. Resolves even if the write fails, because `watchReader` handles errors.
+ */
 export async function writeOut(bytes: string | Uint8Array): Promise<void> {
   const { stdout } = commandProcess()
   if (stdout.errored !== null || stdout.write(bytes)) return

@@ -1,7 +1,9 @@
 import { UsageError } from './failure.ts'
 import { note } from './output.ts'
 
-/** Splits `key=value` pairs. A key may occur several times, and a value keeps its blanks. Throws `UsageError` if a pair has no `=`. */
+/**
+ * Splits `key=value` pairs, keeping duplicate keys and whitespace in values. Throws `UsageError` if a pair has no `=`.
+ */
 export function pairList(items: readonly string[] = []): readonly (readonly [key: string, value: string])[] {
   return items.map((item) => {
     const at = item.indexOf('=')
@@ -10,7 +12,10 @@ export function pairList(items: readonly string[] = []): readonly (readonly [key
   })
 }
 
-/** Splits `key=value` pairs into an object of settings, without blanks around the values. If a key occurs several times the last value wins, with a warning. */
+/**
+ * Parses `key=value` pairs into an object and trims the values. If a key is repeated, the last value wins, with a
+ * warning.
+ */
 export function pairs(items: readonly string[] = []): Readonly<Record<string, string>> {
   const values = new Map<string, string>()
   for (const [key, text] of pairList(items)) {

@@ -6,7 +6,10 @@ import { commandProcess } from './command-process.ts'
 import { UsageError } from './failure.ts'
 import { readText } from './text-encoding.ts'
 
-/** A new password: from a file, asked for twice at a terminal, or else from standard input. Never from an argument, which others can see. */
+/**
+ * Reads a new password from a file, a terminal (prompting twice) or standard input. It is never an argument, because
+ * other users can see those.
+ */
 export function newPassword(user: string, file: string | undefined): Promise<string> {
   return readPassword(file, () => promptPassword(user))
 }

@@ -2,8 +2,8 @@ const COMMANDS =
   /\bmillrace (?=(?:server|dev|demo|console|topic|produce|consume|query|group|transaction|health|config|doctor|debug|completion|changes|log|backup|restore|dead-letters|scheduled|scheduler|migrate|cluster|disk|quorum|chaos|connect|connector|registry|schema|streams|user|security|acl|quota|plan|apply|export)\b)/g
 
 /**
- * Replaces `millrace` in commands by the way in which this program was started. In a checkout it is an
- * npm script, and users should be able to copy the commands in messages.
+ * Replaces `millrace` in a message with the command that started this program (an npm script, in a checkout), so that
+ * users can copy and run suggested commands.
  */
 export function withProgramName(text: string): string {
   if (process.env['npm_package_name'] !== 'millrace') return text
@@ -13,7 +13,7 @@ export function withProgramName(text: string): string {
   )
 }
 
-/** Whether this is `npm start`, where options follow after `--`. */
+/** Whether the program was started by `npm start`, which needs `--` before any options. */
 export function startsByNpm(): boolean {
   return process.env['npm_package_name'] === 'millrace' && process.env['npm_lifecycle_event'] === 'start'
 }

@@ -1,4 +1,4 @@
-// Prints single records for people: dead letters and scheduled records.
+// Prints individual dead letters and scheduled records in a human-readable form.
 import { terminalText } from '@millrace/base'
 import type { ConsumedRecord } from '@millrace/client'
 import type { DecodedPart, DecodedRecord } from '@millrace/query'
@@ -8,12 +8,15 @@ import { jsonData } from './record-text.ts'
 import type { DecodeOptions } from './schemas/consumed-records.ts'
 
 export type Decoded = DecodedRecord['decoded']
-/** A name and its text. A row without a text is not printed. */
+/** A label and its value. A row without a value is not printed. */
 export type DetailRow = readonly [string, string | number | null]
 
 const NOT_DECODED: Decoded = { key: null, value: null }
 
-/** Scripts get the bytes unless they ask for more. People see records even without the registry, whose outage may be what they investigate. */
+/**
+ * Returns a record decoder. Scripts receive raw bytes unless they request decoding. Human-readable output falls back to
+ * raw bytes if the registry is down, since that outage may be what the user is investigating.
+ */
 export async function openDecoder(
   options: ClusterOptions & DecodeOptions,
 ): Promise<(record: ConsumedRecord) => Promise<Decoded>> {

@@ -39,7 +39,7 @@ function partText(bytes: Uint8Array | null, decoded: DecodedPart | null = null):
   return (decoded?.error === null ? decoded.text : null) ?? JSON.stringify(jsonData(bytes))
 }
 
-/** The schema of a part, and why it was not decoded. */
+/** Formats the schema of a key or value, and its decoding error if there was one. */
 function schemaText(part: 'key' | 'value', decoded: DecodedPart | null = null): string {
   if (decoded === null) return ''
   const { schemaId } = decoded
@@ -47,7 +47,10 @@ function schemaText(part: 'key' | 'value', decoded: DecodedPart | null = null): 
   return decoded.error === null ? id : `${id},"${part}Error":${JSON.stringify(decoded.error)}`
 }
 
-/** Decoded parts become their JSON. One that could not be decoded is an object with the error, so that every line can be parsed. */
+/**
+ * Replaces a decoded key or value with its JSON. A decoding failure becomes a JSON object with the error, so that every
+ * line stays parseable.
+ */
 export function asPlainRecord(record: DecodedRecord): ConsumedRecord {
   const plain = (part: 'key' | 'value'): Uint8Array | null => {
     const { [part]: bytes, decoded } = record
@@ -59,12 +62,12 @@ export function asPlainRecord(record: DecodedRecord): ConsumedRecord {
   return { ...record, key: plain('key'), value: plain('value') }
 }
 
-/** What is printed besides the values. */
+/** The options for printing records as lines. */
 export interface LineOptions {
   /** Print the key and this text before the value. */
   readonly keySeparator?: string
   readonly headers?: boolean
-  /** Printed for null. */
+  /** The text to print for a null key or value. */
   readonly null?: string
 }
 
@@ -82,7 +85,10 @@ export function rawLines(records: readonly ConsumedRecord[], options: LineOption
   return Buffer.concat(parts)
 }
 
-/** The same for people: control characters in the records cannot change the terminal, and each record is one line. Tabs stay. */
+/**
+ * Like `rawLines`, but safe for a terminal: control characters other than tabs are escaped, so each record stays on one
+ * line.
+ */
 export function terminalLines(records: readonly ConsumedRecord[], options: LineOptions): string {
   return records
     .map((record) => `${terminalText(rawLines([record], options).toString().slice(0, -1), '\t')}\n`)

@@ -1,10 +1,10 @@
 const SECRET = /(?:password|passphrase|secret|secret\.key|access\.key|keystore\.key|jaas\.config|token)$/i
-/** A value that is empty, or refers to the secret. */
+/** Matches a value that exposes no secret: an empty string or a `${...}` reference. */
 const REFERENCE = /^(?:\$\{[^}]*\})?$/
 
 /**
- * The warning about secrets in arguments of this process, which all users of the machine can see; null if there are none. `advice` returns a sentence that says
- * what to do instead. It gets the first setting with a secret.
+ * Returns a warning if the command line contains secrets, which all users of the machine can see, or else null.
+ * `advice` receives the first such setting and returns a sentence that suggests an alternative.
  */
 export function exposedSecrets(
   flag: string,

@@ -26,7 +26,7 @@ const RECORD_FIELDS = new Set([
   'valueSchemaId',
 ])
 
-/** Reads the files of `TOPIC=FILE` arguments. Several files of a topic are joined. */
+/** Reads the files given as `TOPIC=FILE`. Multiple files for one topic are concatenated. */
 export function readInputs(items: readonly string[], options: InputOptions): Record<string, readonly TestRecord[]> {
   const topics = new Map<string, readonly TestRecord[]>()
   for (const item of items) {
@@ -59,7 +59,7 @@ function readFile(path: string, options: InputOptions): readonly TestRecord[] {
   })
 }
 
-/** A file that is one JSON array has a record for each element. */
+/** Reads one record per line, or one per element if the file is a JSON array. */
 function readLines(path: string): readonly string[] {
   try {
     const text = readText(path)
@@ -95,7 +95,7 @@ function parseValue(line: string, { keySeparator, keyField }: InputOptions): Tes
   return { key: line.slice(0, at), value: line.slice(at + separator.length) }
 }
 
-/** The partition of a record is dropped, because the topic that it came from may have had more partitions. */
+/** Parses a record. Its partition is dropped, because the original topic may have had more partitions. */
 function parseRecord(line: string): TestRecord {
   const json = parseExactJson(line)
   if (!isJsonObject(json) || !('value' in json)) throw new Error('it is not a JSON object with the field "value"')

@@ -9,10 +9,10 @@ export interface SettingOptions {
   readonly deleteConfig?: readonly string[]
 }
 
-/** Null restores the default. */
+/** The new value of each setting. Null restores the default. */
 type Changes = Readonly<Record<string, string | null>>
 
-/** The changes of `--config` and `--delete-config`, which takes a list as in Kafka's tool. */
+/** Parses `--config` and `--delete-config`. As in Kafka's tool, `--delete-config` accepts a list. */
 export function parseChanges({ config, deleteConfig = [] }: SettingOptions): Changes {
   const set = parseSettings(config)
   const deleted = deleteConfig.flatMap((list) => list.split(',')).map((key) => key.trim())
@@ -21,7 +21,10 @@ export function parseChanges({ config, deleteConfig = [] }: SettingOptions): Cha
   return { ...set, ...Object.fromEntries(deleted.map((key) => [key, null])) }
 }
 
-/** A line with the current and the new value of each setting. Rejects the deletion of an unknown setting, which brokers would confirm. */
+/**
+ * Returns a line with the old and new value of each setting. Rejects the deletion of an unknown setting, which brokers
+ * would silently accept.
+ */
 export async function previewChanges(admin: Admin, resource: ConfigResource, changes: Changes): Promise<string> {
   if (Object.keys(changes).length === 0) return ''
   const [entries = []] = await admin.configs
@@ -51,7 +54,7 @@ function defaultText({ name, value, source, synonyms = [] }: ConfigEntry): strin
   return `the default, ${quantityText(inherited.name, inherited.value) ?? valueText(name, inherited.value)}`
 }
 
-/** The words are rounded, so the exact number follows: `7 days (604800000)`. */
+/** Formats a value in rounded, readable units, followed by the exact number: `7 days (604800000)`. */
 export function valueText(key: string, value: string | number | null | undefined): string {
   if (value === null || value === undefined) return 'not set'
   const words = quantityText(key, String(value))

@@ -1,12 +1,12 @@
 import { fstatSync, statSync } from 'node:fs'
 import { commandProcess } from './command-process.ts'
 
-/** The signals of a closed terminal, Ctrl-C, `kill` and Ctrl-Break on Windows, with the usual exit codes of shells. */
+/** The conventional exit codes for a closed terminal, Ctrl-C, `kill`, and Ctrl-Break on Windows. */
 const EXIT_CODES = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143, SIGBREAK: 149 } as const
 
 export type ShutdownSignal = keyof typeof EXIT_CODES
 
-/** The message by which a parent process stops this one as SIGTERM does. Windows has no such signal, so process managers like PM2 send this. */
+/** The IPC message that acts like SIGTERM. Process managers such as PM2 send it on Windows, which lacks that signal. */
 export const SHUTDOWN = 'shutdown'
 
 /** Under npm one Ctrl-C arrives twice: from the terminal and from npm. A repetition within this time is ignored. */
@@ -18,8 +18,8 @@ export function signalExitCode(signal: ShutdownSignal): number {
 }
 
 /**
- * Whether this process has nothing to do with a terminal, as after `nohup`. That program lets a process ignore SIGHUP, but Node sets all signals back to
- * their defaults. What stays is how it connects the standard streams.
+ * Whether this process is detached from any terminal, as under `nohup`. Node resets the ignored SIGHUP that `nohup`
+ * sets up, so we detect it from the standard streams instead.
  */
 const isDetached = (() => {
   if (process.stdout.isTTY || process.stderr.isTTY) return false
@@ -36,7 +36,7 @@ export function keepAfterHangup(): void {
   if (isDetached) process.on('SIGHUP', () => {})
 }
 
-/** Runs `end` at the first of these signals, and `force` at later ones. By default later ones end the process at once. */
+/** Calls `end` on the first shutdown signal and `force` on later ones. By default, `force` exits immediately. */
 export function onShutdownSignal(
   end: (signal: ShutdownSignal) => void,
   force: (signal: ShutdownSignal) => void = (signal) => commandProcess().exit(signalExitCode(signal)),
@@ -54,6 +54,6 @@ export function onShutdownSignal(
     if (signal !== 'SIGHUP' || !isDetached) commandProcess().on(signal, () => onSignal(signal))
   if (commandProcess() !== process || !process.connected) return
   process.on('message', (message) => void (message === SHUTDOWN && onSignal('SIGTERM')))
-  // The listener must not keep a command alive that has done its work.
+  // The IPC listener must not keep a finished command alive.
   process.channel?.unref()
 }

@@ -5,7 +5,7 @@ import { TextDecoder } from 'node:util'
 import { UsageError } from './failure.ts'
 import { note } from './output.ts'
 
-/** Reads a text file as editors and spreadsheets save it; see `decodeText`. */
+/** Reads a text file in any encoding that editors and spreadsheets commonly use; see `decodeText`. */
 export function readText(path: string): string {
   const bytes = readFileSync(path)
   const warning = encodingWarning(path, bytes)
@@ -13,7 +13,10 @@ export function readText(path: string): string {
   return decodeText(bytes)
 }
 
-/** Windows-1252 cannot be told from other legacy encodings, so the user must know that it was assumed. */
+/**
+ * Returns a warning if the file was decoded as Windows-1252. That is only a guess, because legacy encodings cannot be
+ * told apart.
+ */
 export function encodingWarning(path: string, bytes: Uint8Array): string | null {
   if (detectEncoding(bytes) !== 'windows-1252') return null
   return `${path} is not in UTF-8 and is read as Windows-1252. If it has another encoding, save it as UTF-8.`
@@ -29,12 +32,14 @@ export function readJson(path: string, fix: string): unknown {
 }
 
 const BYTE_ORDER_MARK = Buffer.from([0xef, 0xbb, 0xbf])
-/** The value of `--encoding` with which every byte is kept. */
+/** The `--encoding` value that passes all bytes through unchanged. */
 export const BYTES = 'bytes'
 
 /**
- * Converts the input from this encoding, one of `TextDecoder`, into UTF-8. Without one, UTF-16 is known by its byte order mark, and everything else stays
- * as it is but for the byte order mark of UTF-8. Throws `UsageError` for input that is not in the encoding.
+ * Converts the input from `encoding` (a `TextDecoder` label) to UTF-8. Throws `UsageError` if the input is invalid in
+ * that encoding.
+ *
+ * By default, UTF-16 is detected by its BOM, a UTF-8 BOM is stripped, and any other input is left unchanged.
  */
 export function decodeInput(input: AsyncIterable<Buffer>, encoding?: string): AsyncIterable<Buffer> {
   if (encoding === BYTES) return input
@@ -56,7 +61,7 @@ async function* stripBom(input: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   yield* utf16 === null ? prepend(hasBom ? start.subarray(3) : start, rest) : transcode(prepend(start, rest), utf16)
 }
 
-/** Whether more bytes can make this the byte order mark of UTF-8 or UTF-16. */
+/** Whether these bytes could be the start of a UTF-8 or UTF-16 byte order mark. */
 function mayBeginBom(start: Buffer): boolean {
   if (start.length < 2) return start.length === 0 || [0xef, 0xfe, 0xff].includes(start[0] as number)
   return start.length === 2 && BYTE_ORDER_MARK.subarray(0, 2).equals(start)
@@ -94,18 +99,20 @@ function createDecoder(encoding: string): TextDecoder {
   }
 }
 
-/** Counts the lines with something that the user may not expect, and reports at the end how many there were and which was the first. */
+/**
+ * Collects warnings about input lines. Each warning is reported once at the end, with its count and first line number.
+ */
 export class LineNotes {
   private readonly found = new Map<string, { lines: number; first: number }>()
 
-  /** `text` follows "3 lines (the first is line 7) ". */
+  /** Records a warning. `text` completes a sentence that starts like "3 lines (the first is line 7) ". */
   add(line: number, text: string): void {
     const before = this.found.get(text)
     if (before === undefined) this.found.set(text, { lines: 1, first: line })
     else before.lines++
   }
 
-  /** Adds what is unusual about the bytes of a line. */
+  /** Records a warning if a line has unusual bytes, such as invalid UTF-8. */
   check(line: number, bytes: Buffer): void {
     if (!isUtf8(bytes))
       this.add(line, 'not in UTF-8, written as they are. If they are text, set --encoding, such as windows-1252')

@@ -1,15 +1,20 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { constants, getPriority, setPriority } from 'node:os'
 
-/** With this much more niceness, V8's four helper threads together get less of a busy core than the event loop. */
+/** The nice increment for V8's four helper threads. Together they then get less of a busy core than the event loop. */
 const HELPER_NICENESS = 8
-/** With this much more niceness, the console and the registry get a quarter of a core that the broker also needs. */
+/**
+ * The nice increment for the console and registry. They then get a quarter of a core that they share with a busy
+ * broker.
+ */
 const SERVICE_NICENESS = 5
 
 /**
- * Lets the broker's event loop run first on a machine with few cores, where a search in the console or a full garbage
- * collection otherwise keeps it waiting for tens of milliseconds. It needs Linux, which has a priority for each thread.
- * V8's helper threads are only found with a version of Node that names its threads.
+ * Gives the broker's event loop priority over background threads. With few cores, a console search or a full GC could
+ * otherwise delay it by tens of milliseconds.
+ *
+ * This works only on Linux, which has per-thread priorities. V8's helper threads are found only on Node versions that
+ * name their threads.
  */
 export function setThreadPriorities(role: 'node' | 'services'): void {
   try {
@@ -19,6 +24,6 @@ export function setThreadPriorities(role: 'node' | 'services'): void {
       setPriority(Number(id), Math.min(base + (isHelper ? HELPER_NICENESS : 0), constants.priority.PRIORITY_LOW))
     }
   } catch {
-    // Other systems have no such files, and a sandbox may forbid the call.
+    // Best effort: only Linux has these files, and a sandbox may forbid the call.
   }
 }

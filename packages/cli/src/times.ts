@@ -1,14 +1,14 @@
 import { durationText, isTime, localText, parseDateTime, parseDuration, parseTimeInput } from '@millrace/base'
 import { note } from './output.ts'
 
-/** The spellings of a time, for the fix of an error. */
+/** Lists the accepted time formats in error hints. */
 export const TIME_FORMS = 'a time such as 2026-01-31T12:00:00Z, epoch milliseconds, or @ and epoch seconds'
 
 const ISO_WITH_ZONE = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:\d\d)$/
 
 /**
- * Parses a time, by default in the zone of this machine, or a distance such as `2 h ago`. Prints the result unless the
- * text already has that form. Returns NaN for any other text.
+ * Parses an absolute time (local by default) or a relative time such as `2 h ago`. Prints how it was interpreted,
+ * unless the input was already in that form. Returns NaN for invalid input.
  */
 export function parseTimeArgument(text: string): number {
   const time = /\sago\s*$/i.test(text) ? Math.max(0, parseTimeInput(text, Date.now())) : parseDateTime(text, 'local')
@@ -16,7 +16,7 @@ export function parseTimeArgument(text: string): number {
   return time
 }
 
-/** Parses the time of an option such as --since, where a duration can only mean that long ago. */
+/** Parses the time for an option such as --since, where a bare duration such as `2h` means `2h ago`. */
 export function parsePastTime(text: string): number {
   return parseTimeArgument(Number.isNaN(parseDuration(text)) ? text : `${text} ago`)
 }

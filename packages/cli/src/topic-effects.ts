@@ -1,4 +1,4 @@
-// What is lost with a topic or its records, and who uses it, as sentences for a confirmation.
+// Builds the text of confirmation prompts: what deleting a topic or its records would lose, and who uses the topic.
 import {
   commandText,
   durationText,
@@ -17,7 +17,7 @@ import { orUnknown } from './confirm.ts'
 
 const LIMITS = { timeoutMs: 5_000 }
 const GROUPS_PER_REQUEST = 50
-/** The producers of a topic are looked up in this many partitions. */
+/** How many partitions are sampled to find a topic's producers. */
 const SAMPLED_PARTITIONS = 50
 
 /** The effects of deleting a topic. Rejects if it is protected. */
@@ -53,7 +53,7 @@ export async function recordDeletionEffects(
   return [...(await countRecords(admin, topic, deletions)), ...readers]
 }
 
-/** Rejects if the name has been given to another topic, for example while a question was waiting for its answer. */
+/** Rejects if the topic was deleted and recreated, for example while the confirmation prompt was open. */
 export async function requireSameTopic(admin: Admin, { name, topicId }: TopicMetadata): Promise<void> {
   if ((await admin.describeTopic(name)).topicId === topicId) return
   throw new MillraceError('REQUEST_REFUSED', `Topic ${name} was recreated meanwhile. Nothing was changed.`, {
@@ -61,7 +61,10 @@ export async function requireSameTopic(admin: Admin, { name, topicId }: TopicMet
   })
 }
 
-/** Rejects with the command that lifts the protection. The cluster refuses in any case, also if this user cannot tell. */
+/**
+ * Rejects if the topic is protected from deletion, with a hint on lifting the protection. If the user cannot read the
+ * setting, the cluster still enforces it.
+ */
 export async function rejectProtected(admin: Admin, name: string): Promise<void> {
   const topic = scheduleTarget(name) ?? name
   const configs = await admin.topicConfigs(topic).catch(() => [])
@@ -71,7 +74,10 @@ export async function rejectProtected(admin: Admin, name: string): Promise<void>
   })
 }
 
-/** Offsets also count transaction markers and compacted records, so this is an upper bound. */
+/**
+ * Estimates the record count from offsets. It is an upper bound, because offsets include transaction markers and
+ * compacted records.
+ */
 async function countRecords(
   admin: Admin,
   topic: string,
@@ -88,7 +94,10 @@ async function countRecords(
   ]
 }
 
-/** Only Millrace, which lists a schedule as internal, deletes it with its target. A request by name would create it. */
+/**
+ * Describes the scheduled records that would be deleted with the topic. Only Millrace deletes them, and it marks the
+ * schedule topic as internal. We list all topics, because requesting the schedule by name would auto-create it.
+ */
 async function countScheduled(client: Client, topic: string): Promise<readonly string[]> {
   const topics = await client.admin.listTopics(LIMITS)
   if (!topics.some(({ name, internal }) => internal && name === scheduleTopic(topic))) return []
@@ -99,7 +108,7 @@ async function countScheduled(client: Client, topic: string): Promise<readonly s
   return waiting === 0 ? [] : [`${pluralize(waiting, 'scheduled record')} will not be delivered.`]
 }
 
-/** The groups that have offsets in the topic or subscribe to it, with how many of the deleted records each has not read. */
+/** Describes the groups that consume the topic or have offsets in it, and how many unread records each would lose. */
 async function describeReaders(
   admin: Admin,
   topic: string,
@@ -127,7 +136,9 @@ async function describeReaders(
   return lines
 }
 
-/** Brokers remember only idempotent producers, which is the default of most clients. */
+/**
+ * Describes the topic's producers. Brokers track only idempotent producers, but most clients are idempotent by default.
+ */
 async function describeWriters(admin: Admin, { name, partitions }: TopicMetadata): Promise<readonly string[]> {
   const sampled = partitions.slice(0, SAMPLED_PARTITIONS)
   const producers = (await Promise.all(sampled.map(({ partition }) => admin.producers(name, partition, LIMITS)))).flat()

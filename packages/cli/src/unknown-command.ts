@@ -65,7 +65,8 @@ const OTHER_NAMES: Readonly<Record<string, Readonly<Record<string, string>>>> = 
 }
 
 /**
- * Suggests the right command for an unknown one. Commander's own suggestion only compares letters, and suggested `group delete` for `group reset`.
+ * Suggests the right command for an unknown one. Commander's own suggestions go by spelling alone, and would offer
+ * `group delete` for `group reset`.
  */
 export function explainUnknownCommands(command: Command): void {
   command.on('command:*', ([name = '']: readonly string[]) => {

@@ -4,7 +4,7 @@ const FIRST_REPEAT_MS = 2_000
 
 /** Prints on standard error what the command waits for, and its progress, at growing intervals. */
 export class WaitingLine {
-  /** The progress, which the next line shows. */
+  /** The progress text to show in the next line. */
   state = ''
   private readonly text: string
   private readonly since = performance.now()

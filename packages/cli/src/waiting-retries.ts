@@ -1,4 +1,4 @@
-// Finds the delayed retries that wait, for `doctor` and `group lag`.
+// Finds pending delayed retries, for `doctor` and `group lag`.
 import { pluralize, sum } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { type WaitingRetries, withoutErrorMessage } from '@millrace/client/internal'
@@ -12,15 +12,18 @@ import {
 import { ScheduleReader } from '@millrace/scheduler'
 import { getJson, type HttpEndpoint } from './http-endpoints.ts'
 
-/** The limit for reading all schedules that no node reports. */
+/** The total time limit for reading schedules directly when no node reports them. */
 const READ_MS = 10_000
 
 export interface RetryCheckOptions {
-  /** Includes the messages of errors, which can quote records. */
+  /** Whether to include error messages, which may quote record contents. */
   readonly errorMessages?: boolean
 }
 
-/** The retries that the nodes report, by retry topic, and the errors of the nodes that do not respond. */
+/**
+ * Fetches the pending retries from all nodes, keyed by retry topic. Also returns the errors of nodes that did not
+ * respond.
+ */
 export async function reportedRetries(
   endpoints: readonly HttpEndpoint[],
 ): Promise<{ readonly byTopic: Map<string, WaitingRetries>; readonly failures: readonly Error[] }> {
@@ -32,7 +35,9 @@ export async function reportedRetries(
   }
 }
 
-/** Reports the groups whose retries wait because of an outage. It has no result if no group uses delayed retries. */
+/**
+ * Reports groups that have retries pending because of an outage. Returns no result if no group uses delayed retries.
+ */
 export async function checkRetries(
   client: Client,
   endpoints: readonly HttpEndpoint[],
@@ -66,7 +71,10 @@ export async function checkRetries(
   ]
 }
 
-/** For brokers without an HTTP endpoint, such as Apache Kafka's. Null if the schedule cannot be read in time. */
+/**
+ * Reads pending retries directly from the schedule topic, for brokers without an HTTP endpoint (such as Apache Kafka).
+ * Returns null if it cannot be read in time.
+ */
 async function readSchedule(client: Client, topic: string, deadline: number): Promise<WaitingRetries | null> {
   const timeoutMs = deadline - performance.now()
   if (timeoutMs <= 0) return null

@@ -1,15 +1,19 @@
-// Bundles programs for tests. A node that starts from its sources spends more than half of its start on finding and loading 700 files.
+// Bundles programs to speed up tests. A node started from source spends over half of its startup time loading 700
+// files.
 import { createHash } from 'node:crypto'
 import { existsSync, globSync, mkdirSync, mkdtempSync, renameSync, rmSync, statSync } from 'node:fs'
 import { dirname, join, parse } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Plugin } from 'rolldown'
 
-/** The packages of the registry that are bundled, with their dependencies. Others have native code, or are also loaded with `require`. */
+/**
+ * The npm packages that are bundled, along with their dependencies. The rest have native code or are also loaded with
+ * `require`.
+ */
 const BUNDLED = /^(?:@grpc\/|commander$|fastify$|jose\b|pino$)/
 const KEEP_MS = 86_400_000
 
-/** The entry file of the bundled command line of a checkout. It is built again when a source file has changed. */
+/** Returns the entry file of a checkout's bundled CLI, rebuilding it if a source file has changed. */
 export function bundledMain(root: string): Promise<string> {
   return bundled(root, 'packages/cli/src/main.js')
 }
@@ -55,7 +59,7 @@ async function build(input: string, dir: string): Promise<void> {
   const bundle = await rolldown({
     input,
     platform: 'node',
-    // As in the published package: files of the workspace only declare things.
+    // As in the published package, workspace modules are assumed to have no side effects.
     treeshake: { moduleSideEffects: (id) => id.includes('/node_modules/') },
     plugins: [externalPackages, sourcePaths],
     logLevel: 'silent',
@@ -76,7 +80,10 @@ const externalPackages: Plugin = {
   },
 }
 
-/** Code finds other files from the path of its source. Only `../main.js` is in the bundle, so that the nodes that a command starts are bundled, too. */
+/**
+ * Rewrites `import.meta` to the original source paths, because code locates other files relative to them. `../main.js`
+ * still resolves to the bundle, so that child nodes also run bundled code.
+ */
 const sourcePaths: Plugin = {
   name: 'source-paths',
   transform: {

@@ -8,9 +8,12 @@ import { type Ended, MAIN } from './command.ts'
 /** The entry file of the bundled command line, which starts faster than its sources. */
 export const CLI = await bundledMain(join(import.meta.dirname, '../../..'))
 
-/** Starts `millrace` as a process; its standard input stays open. For servers, and where the process is the subject of the test. */
+/**
+ * Starts `millrace` as a child process with standard input left open. Use it for servers and for tests of process
+ * behaviour.
+ */
 export function startProcess(...args: string[]): ChildProcessWithoutNullStreams {
-  // A worker shares classes with the connectors that it loads from their sources.
+  // Run Connect workers unbundled, because they share classes with connectors that are loaded from source.
   const isWorker = args[0] === 'connect' || args.includes('--connect')
   const child = spawn(process.execPath, [isWorker ? MAIN : CLI, ...args])
   child.stdin.on('error', () => undefined)
@@ -34,7 +37,7 @@ export function watchOutput(child: ChildProcessWithoutNullStreams): () => string
   return () => Buffer.concat(chunks).toString()
 }
 
-/** Runs `millrace` as a process to its end. */
+/** Runs `millrace` as a child process and waits for it to exit. */
 export function runProcess(args: readonly string[], stdin = ''): Promise<Ended> {
   const child = startProcess(...args)
   child.stdin.end(stdin)

@@ -21,7 +21,7 @@ export interface Ended {
 // Removes variables that change the output of commands. npm sets some of them when it runs the tests.
 for (const name of ['MILLRACE_BOOTSTRAP', 'npm_package_name', 'npm_lifecycle_event']) delete process.env[name]
 
-/** Commands ask the system whether their input is a file. Like a pipe, this is not one. */
+/** Stands in for a pipe's descriptor when a command checks whether its input is a regular file. */
 const NO_FILE = openSync('/dev/null', 'r')
 
 /** A test cluster, or one of its users. */
@@ -58,7 +58,7 @@ export function connectTo(login: Login): string[] {
 type Input = Readable & { readonly fd?: number }
 
 interface CommandOptions {
-  /** Default: empty. */
+  /** The command's standard input, which is empty by default. */
   readonly stdin?: Input
   /** The streams that are connected to a terminal. */
   readonly terminal?: readonly ('stdin' | 'stdout' | 'stderr')[]
@@ -156,7 +156,7 @@ export function start(args: readonly string[], options: CommandOptions = {}): Co
   return new Command(args, options)
 }
 
-/** Runs `millrace` in this process to its end. */
+/** Runs `millrace` in this process and waits for it to finish. */
 export function run(args: readonly string[], stdin: Input = input([])): Promise<Ended> {
   return start(args, { stdin }).ended
 }

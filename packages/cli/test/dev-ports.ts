@@ -2,9 +2,10 @@ import { randomInt } from 'node:crypto'
 import { isFree, reservePort } from '../../node/testing/src/ports.ts'
 
 /**
- * The port of the first node of `millrace dev` or `millrace security init`; those of the others follow at this distance. A node also listens on the ports
- * 10,000 and 20,000 above, which are free, too. All are below those of outgoing connections and different from those of `freePorts`, and no other test gets
- * them while this process runs.
+ * Reserves ports for `millrace dev` or `millrace security init`, and returns the first node's client port. The other
+ * nodes follow in steps of `distance`. The ports 10,000 and 20,000 above each are free too.
+ *
+ * All ports are below the ephemeral range, distinct from those of `freePorts`, and reserved until this process exits.
  */
 export async function freePort(nodes = 1, distance = 1): Promise<number> {
   const span = (nodes - 1) * distance
@@ -18,5 +19,5 @@ export async function freePort(nodes = 1, distance = 1): Promise<number> {
   }
 }
 
-/** Options of `millrace dev` without which it takes ports outside these: those of its registry and its console. */
+/** Disables the registry and console of `millrace dev`, whose ports `freePort` does not reserve. */
 export const ONLY_NODES = ['--no-registry', '--no-console'] as const

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startProcess } from './cli-process.ts'
 
-/** `millrace registry` or `millrace console` with these arguments, until the end of the block. */
+/** Runs `millrace registry` or `millrace console` as a process until it is disposed. */
 export class Running implements AsyncDisposable {
   readonly child: ChildProcess
   private readonly ready: string
@@ -23,7 +23,7 @@ export class Running implements AsyncDisposable {
     this.child = child
   }
 
-  /** Resolves with the line of the log that has this event. */
+  /** Waits for the log line with this event, and returns it. */
   async line(event: string): Promise<Record<string, unknown>> {
     for (;;) {
       const found = this.lines.find((line) => line['event'] === event)
@@ -36,7 +36,7 @@ export class Running implements AsyncDisposable {
     return String((await this.line(this.ready))['url'])
   }
 
-  /** Resolves with the exit code after Ctrl-C. */
+  /** Sends Ctrl-C and returns the exit code. */
   async end(): Promise<number | null> {
     if (this.child.exitCode !== null) return this.child.exitCode
     const end = once(this.child, 'exit')

@@ -2,7 +2,7 @@ import { sizeText } from '@millrace/base'
 import type { BrokerLoad, ClusterView, Plan } from '@millrace/operations'
 import { print, printJson, printTable } from '../output.ts'
 
-/** Prints what each broker has before and after the moves, and how much is copied. */
+/** Prints each broker's load before and after the moves, and how much data will be copied. */
 export function printPlan(plan: Plan, view: ClusterView, json = false): void {
   const rows = plan.after.map(({ id, ...after }, at): Row => {
     const { replicas, bytes } = plan.before[at] as BrokerLoad
@@ -48,7 +48,7 @@ function planJson({ moves, copiedBytes }: Plan, rows: readonly Row[]): unknown {
   }
 }
 
-/** The partitions that a broker leads now, which may not be those that prefer it. */
+/** Counts the partitions that a broker currently leads, whether or not it is their preferred leader. */
 function leadersNow({ topics }: ClusterView, broker: number): number {
   return topics.reduce((sum, topic) => sum + topic.partitions.filter(({ leader }) => leader === broker).length, 0)
 }

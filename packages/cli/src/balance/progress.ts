@@ -3,11 +3,11 @@ import { MoveProgress } from '@millrace/operations'
 import { commandProcess } from '../command-process.ts'
 import { printJson } from '../output.ts'
 
-/** How often progress is printed: as JSON or on a terminal, and to a file. */
+/** The progress interval for JSON and terminal output. Output to a file uses `LOGGED_MS`. */
 const SHOWN_MS = 1_000
 const LOGGED_MS = 10_000
 
-/** Prints how much has been moved, at which rate, and how long the rest takes. */
+/** Prints the amount of data moved, the rate and the remaining time. */
 export class ProgressPrinter extends MoveProgress {
   private readonly json: boolean
   private readonly stderr = commandProcess().stderr

@@ -4,8 +4,10 @@ import { KafkaError, type PartitionMove } from '@millrace/client'
 import { UsageError } from '../failure.ts'
 
 /**
- * The assignments with which each partition of a topic has `factor` replicas, for the partitions that have another number. Replicas that stay are not
- * copied. New ones go to other racks and to the brokers with the fewest replicas; the preferred leader stays. Throws `UsageError` if there are too few brokers.
+ * Plans new assignments for the partitions of a topic that do not have `factor` replicas. The preferred leader is kept,
+ * and retained replicas are not moved. New replicas go to other racks and to the brokers with the fewest replicas.
+ *
+ * Throws `UsageError` if there are too few brokers.
  */
 export function newReplicas(
   view: Pick<ClusterView, 'brokers' | 'partitions' | 'topics'>,
@@ -28,7 +30,7 @@ export function newReplicas(
     })
 }
 
-/** The preferred leader is removed last, because removing it changes the leader. */
+/** Removes one replica. The preferred leader is the last choice, because removing it forces a leader change. */
 function removeOne(layout: Layout, partition: PartitionSlot, inSync: readonly number[]): void {
   const { replicas, planned } = partition
   const [leader] = planned.replicas

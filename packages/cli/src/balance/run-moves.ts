@@ -10,7 +10,7 @@ import { ProgressPrinter } from './progress.ts'
 
 /** The options of the commands that move partitions. */
 export interface MoveOptions extends ClusterOptions {
-  /** Bytes per second and broker. */
+  /** The replication throttle for each broker, in bytes per second. */
   readonly throttle?: number
   readonly dryRun?: boolean
   readonly cancel?: boolean
@@ -30,8 +30,8 @@ export function checkMoveOptions({ cancel, dryRun, throttle }: MoveOptions): voi
 }
 
 /**
- * Runs `work` with a throttle, which is removed afterwards. Ctrl-C lets the reassignments in progress complete; a second one exits at once. Returns the
- * signal that indicates an interrupt.
+ * Runs `work` with a replication throttle, and removes the throttle afterwards. The first Ctrl-C lets running
+ * reassignments complete, and the second exits immediately. Returns a signal that is aborted if the user interrupted.
  */
 export async function runMoves(
   client: Client,
@@ -56,12 +56,12 @@ export async function runMoves(
   return stop
 }
 
-/** Says that a command waits for reassignments that it has not started. */
+/** Tells the user that the command is waiting for the reassignments of an earlier command. */
 export function noteEarlier({ length }: readonly OngoingMove[]): void {
   note(`Finishing ${partitionsText(length)} of an earlier command first.`)
 }
 
-/** Cancels those of the moves in progress that are `meant`, and prints them. */
+/** Cancels and prints the running reassignments that the `meant` predicate selects. */
 export async function cancelRunning(
   client: Client,
   { json }: MoveOptions,

@@ -5,7 +5,7 @@ import { assert } from '@millrace/base'
 const BLOCK_BYTES = 512
 const MAX_PATH_BYTES = 100
 
-/** Returns a gzipped tar archive that has these texts, by their paths, under one directory. */
+/** Builds a gzipped tar archive from a map of paths to file contents, all under one directory. */
 export function createArchive(directory: string, files: ReadonlyMap<string, string>): Promise<Buffer> {
   const parts = [...files].flatMap(([path, text]) => {
     const content = Buffer.from(text)
@@ -22,7 +22,7 @@ function createHeader(path: string, size: number): Buffer {
   const [mode, owner, modified] = [octal(0o600, 8), octal(0, 8), octal(Math.floor(Date.now() / 1000), 12)]
   const header = Buffer.alloc(BLOCK_BYTES)
   header.write(path)
-  // The checksum is computed while its own field has spaces. The type flag 0 follows that field.
+  // Tar computes the checksum with the checksum field set to spaces. The `0` after it is the type flag.
   header.write(`${mode}${owner}${owner}${octal(size, 12)}${modified}${' '.repeat(8)}0`, MAX_PATH_BYTES)
   header.write('ustar\u000000', 257)
   const checksum = header.reduce((sum, byte) => sum + byte, 0)

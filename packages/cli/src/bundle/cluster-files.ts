@@ -7,8 +7,8 @@ const LIMITS = { timeoutMs: 10_000 }
 const TOPICS_PER_REQUEST = 200
 
 /**
- * The findings of these checks consist of names and figures. Others can quote the value of a setting, or the error of
- * an object store. The check of retries quotes an application's error only when it is asked to.
+ * The checks whose findings are safe to put in a bundle, because they contain only names and numbers. Other checks can
+ * quote a setting's value or an object store error. The retries check quotes application errors only on request.
  */
 const QUOTABLE_CHECKS: ReadonlySet<CheckResult['check']> = new Set([
   'addresses',
@@ -30,7 +30,7 @@ export async function addClusterFiles(bundle: BundleContents, admin: Admin): Pro
   const cluster = await bundle.attempt('the brokers', admin.describeCluster({ ...LIMITS, includeFenced: true }))
   const features = await bundle.attempt('the feature levels', admin.features.describe(LIMITS))
   await bundle.attempt('the topics or their settings', addTopics(bundle, admin))
-  // Without an active controller this request blocks its connection, so it is the last one.
+  // Send this request last, because it blocks the connection if there is no active controller.
   const quorum = await bundle.attempt('the state of the quorum', admin.quorum.describe(LIMITS))
   bundle.addJson('cluster.json', { ...cluster, features, quorum })
 }
@@ -57,7 +57,7 @@ async function addTopics(bundle: BundleContents, admin: Admin): Promise<void> {
   bundle.addLines('topic-settings.jsonl', lines)
 }
 
-/** Adds the findings of `doctor`. For a check that is not listed, a finding has only its severity. */
+/** Adds the findings of `doctor`. For checks outside `QUOTABLE_CHECKS`, only the severity is included. */
 export function addFindings(bundle: BundleContents, findings: readonly CheckResult[]): void {
   const isQuotable = ({ check }: CheckResult): boolean => QUOTABLE_CHECKS.has(check)
   const shared = findings.map((one) => {

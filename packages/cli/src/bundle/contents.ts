@@ -15,12 +15,12 @@ const NEVER_COLLECTED: readonly Omission[] = [
   { what: 'CPU profiles of the console and the schema registry', why: 'They run in another process than the node.' },
 ]
 
-/** The files of a debug bundle, and the list of what it lacks. */
+/** The files of a debug bundle, and a list of the items that were not included. */
 export class BundleContents {
   readonly files = new Map<string, string>()
-  /** What is left out on purpose. */
+  /** The items that are omitted deliberately. */
   readonly leftOut: Omission[] = [...NEVER_COLLECTED]
-  /** What could not be collected. */
+  /** The items that could not be collected. */
   readonly missing: Omission[] = []
 
   addJson(path: string, value: unknown): void {
@@ -31,7 +31,7 @@ export class BundleContents {
     if (lines.length > 0) this.files.set(path, `${lines.join('\n')}\n`)
   }
 
-  /** Records that these items are left out because no list includes them. */
+  /** Records that these items were omitted because they are not on an allowlist. */
   addUnlisted(what: string, names: Iterable<string>): void {
     const list = [...new Set(names)].join(', ')
     if (list !== '') this.leftOut.push({ what: `${what}: ${list}`, why: 'They are not known to be safe to share.' })

@@ -2,7 +2,7 @@ import { pluralize } from '@millrace/base'
 import type { Admin, NodeDebugReport } from '@millrace/client'
 import type { BundleContents } from './contents.ts'
 
-/** These labels have names, IDs or states. A series with any other label is left out. */
+/** The allowlist of metric labels, which hold only names, IDs or states. A series with any other label is omitted. */
 const LABELS: ReadonlySet<string> = new Set(
   `api broker class client_id cluster_name commit consumer_id directory error event follower group kind le limit listener
   major member_host minor node operation partition patch phase quantile quota reason request space state status topic
@@ -10,7 +10,7 @@ const LABELS: ReadonlySet<string> = new Set(
 )
 const LABEL = /(\w+)="(?:[^"\\]|\\.)*"/g
 
-/** Adds the files of one node. Rejects only if the node contributes nothing. */
+/** Adds the files of one node. Rejects only if nothing could be collected from it. */
 export async function addNodeFiles(
   bundle: BundleContents,
   { nodes }: Admin,
@@ -43,7 +43,10 @@ function addReport(bundle: BundleContents, id: number, { status, settings, activ
   bundle.leftOut.push({ what, why: 'A node keeps only its recent lines.' })
 }
 
-/** Adds the series whose labels are all listed, after a comment with the time, from which readers compute rates. */
+/**
+ * Adds the metric series whose labels are all allowlisted. The file starts with a timestamp, so that readers can
+ * compute rates.
+ */
 export function addListedMetrics(bundle: BundleContents, path: string, text: string): void {
   const { listed = [], unlisted = [] } = Object.groupBy(text.trimEnd().split('\n'), (line) =>
     line.startsWith('#') || [...line.matchAll(LABEL)].every(([, name = '']) => LABELS.has(name))

@@ -128,7 +128,7 @@ function withEntity(command: Command): Command {
     .option('--ip-defaults', 'default quota for all IP addresses')
 }
 
-/** Listed here, so that the command line is parsed without loading the client. */
+/** The application kinds are repeated here so that parsing the command line does not load the client. */
 const APPLICATION_KINDS: readonly ApplicationKind[] = [
   'producer',
   'consumer',

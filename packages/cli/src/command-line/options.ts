@@ -1,7 +1,7 @@
 import { parseDuration } from '@millrace/base'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 
-/** Also accepts an option under its name in Kafka's tools. */
+/** Adds the name that Kafka's tools use for an option as an alias. */
 export function alias(
   command: Command,
   flags: string,
@@ -16,7 +16,7 @@ export function alias(
   })
 }
 
-/** NaN for `1.000`, which is one in some countries and a thousand in others. */
+/** Parses a number. Returns NaN for ambiguous input such as `1.000`, which means a thousand in some countries. */
 function parseNumber(text: string): number {
   return /^\s*(-?[1-9]\d{0,2}\.000\s*)?$/.test(text) ? Number.NaN : Number(text)
 }
@@ -39,7 +39,7 @@ export function integer(text: string): number {
   return value
 }
 
-/** Creates an option whose value is a duration within limits. The command gets it in milliseconds. */
+/** Creates an option that takes a duration within limits, and parses it to milliseconds. */
 export function durationOption(
   flag: string,
   description: string,
@@ -86,7 +86,7 @@ export function registryOption(): Option {
   ).env('MILLRACE_REGISTRY')
 }
 
-/** The options of a command that decodes records for people by default. */
+/** Adds the options of a command that decodes records by default. */
 export function withDecoding(command: Command): Command {
   return command
     .option(
@@ -96,7 +96,7 @@ export function withDecoding(command: Command): Command {
     .addOption(registryOption())
 }
 
-/** A registry on the command line implies `--decode`. */
+/** Whether the user requested decoding. Passing `--registry` on the command line implies `--decode`. */
 export function asksToDecode(command: Command): boolean {
   return command.getOptionValue('decode') === true || command.getOptionValueSource('registry') === 'cli'
 }

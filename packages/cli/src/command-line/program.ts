@@ -4,8 +4,8 @@ import { Command, type OptionValueSource } from 'commander'
 import { printError } from '../output.ts'
 
 /**
- * A command that drops no value of an option silently. An option either collects its values in a list, or a repetition with another value gets a warning. It is
- * no error, because scripts and aliases append options to replace earlier ones.
+ * A command that warns when a single-valued option is repeated with a different value. This is not an error, because
+ * scripts and aliases append options to override earlier ones.
  */
 export class Program extends Command {
   private readonly repeated = new Set<string>()
@@ -20,7 +20,10 @@ export class Program extends Command {
     return super.setOptionValueWithSource(key, value, source)
   }
 
-  /** Values are not printed because they may contain passwords. A hidden option is an alias of the one that gets the warning. */
+  /**
+   * Warns about a repeated option, using its visible name instead of a hidden alias. The values are not printed,
+   * because they may contain passwords.
+   */
   private warnOfRepetition(key: string): void {
     const option = this.options.find((one) => !one.hidden && one.attributeName() === key)
     if (option === undefined || this.repeated.has(key)) return
@@ -29,7 +32,7 @@ export class Program extends Command {
   }
 }
 
-/** Expands `~` in the files and directories that a command was given. Shells leave it after `--data=`, in quotes, and on Windows. */
+/** Expands `~` in a command's path arguments. Shells do not expand it after `--data=`, inside quotes, or on Windows. */
 export function expandPaths(command: Command): void {
   for (const option of command.options) {
     const key = option.attributeName()
@@ -40,7 +43,7 @@ export function expandPaths(command: Command): void {
     if (/^(files?|directory)$/.test(argument.name())) command.processedArgs[at] = expandHome(command.processedArgs[at])
 }
 
-/** A path that exists as it is written stays, because it may have the data of an earlier run. */
+/** Expands `~` unless the literal path exists, because that path may hold the data of an earlier run. */
 export function expandHome(path: unknown): unknown {
   if (Array.isArray(path)) return path.map(expandHome)
   return typeof path === 'string' && /^~([\\/]|$)/.test(path) && !existsSync(path) ? homedir() + path.slice(1) : path

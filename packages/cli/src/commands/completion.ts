@@ -4,9 +4,9 @@ import type { Argument, Command, Option } from 'commander'
 import type { ConnectionOptions } from '../client-settings.ts'
 import { print, watchReader } from '../output.ts'
 
-/** The shell blocks while it waits for the names. */
+/** The timeout for fetching topic or group names. It is short because the shell blocks meanwhile. */
 const TIMEOUT_MS = 2_000
-/** Any client can choose a group ID, so names that a shell would interpret are not offered. */
+/** Only names without shell metacharacters are offered, because any client can choose a group ID. */
 const PLAIN_NAME = /^[\w.@%+/,-]+$/
 
 const SCRIPTS = {
@@ -40,7 +40,7 @@ complete -c millrace -f -a '(__millrace_complete)'
 `,
 }
 
-/** What the words before the cursor have selected. */
+/** The result of parsing the words before the cursor. */
 interface Position {
   command: Command
   argumentCount: number
@@ -49,7 +49,7 @@ interface Position {
   readonly values: Map<string, string>
 }
 
-/** Prints the script that makes a shell complete the commands. */
+/** Prints the completion script for a shell. */
 export function printScript(shell: keyof typeof SCRIPTS): void {
   watchReader({ outlivesReader: false })
   print(SCRIPTS[shell])

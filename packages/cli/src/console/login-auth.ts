@@ -37,7 +37,10 @@ export function loginAuth(
   }
 }
 
-/** A registry at which the console has another identity than in the cluster has users of its own, and must not get the cluster's passwords. */
+/**
+ * Whether the registry shares its users with the cluster. If the console logs in to it under a different identity, the
+ * registry has its own users and must not be sent cluster passwords.
+ */
 function hasClusterUsers({ url, auth }: RegistryConnection, consoleUser: string): boolean {
   if (auth !== undefined) return 'username' in auth && auth.username === consoleUser
   return [url].flat().every((one) => credentialsInUrl(new URL(one))?.startsWith(`${consoleUser}:`) ?? true)
@@ -48,7 +51,10 @@ function withoutCredentials({ url, tls }: RegistryConnection): RegistryConnectio
   return { url: urls, ...(tls !== undefined && { tls }) }
 }
 
-/** Null if the registry serves anonymous requests, and so needs no password. One that does not respond is not trusted to authorize the user. */
+/**
+ * Returns a registry client that logs in as the user, or null if the registry allows anonymous access. A registry that
+ * does not respond is not trusted to authorize the user.
+ */
 async function registryAs(
   registry: RegistryConnection,
   auth: { readonly username: string; readonly password: string },

@@ -13,28 +13,28 @@ import { httpAccess } from '../http-access.ts'
 import { getText, type HttpEndpoint, httpEndpoints } from '../http-endpoints.ts'
 import { watchOwnAcls } from '../serving/own-acls.ts'
 
-/** How long a node may have another endpoint before the console notices. */
+/** How long the nodes' HTTP endpoints are cached. */
 const VALID_MS = 30_000
-/** The same for a node whose endpoint is not known. */
+/** The shorter cache time that applies while a node's endpoint is unknown. */
 const MISSING_MS = 1_000
 
 export interface OpenConsoleDeps extends Address, Pick<ConsoleCluster, 'authorizerProperties'> {
-  /** The console closes it. */
+  /** The console takes ownership of this client and closes it. */
   readonly client: Client
   readonly connection: ConnectionOptions
   readonly authenticator: ConsoleAuth
   /** The display name of the cluster. Default: its id. */
   readonly name?: string
-  /** Null if no registry is known. */
+  /** The schema registry, or null if none is configured. */
   readonly schemas: SchemaRegistry | null
   /** See `ConsoleOptions`. */
   readonly connectUrls?: readonly string[]
   readonly log: Logger
-  /** Null serves without TLS. */
+  /** The function that serves HTTPS, or null for plain HTTP. */
   readonly serve: NonNullable<ConsoleOptions['serve']> | null
 }
 
-/** Opens a console beside a cluster, which it uses as any client does. */
+/** Opens a standalone console, which connects to the cluster as an ordinary client. */
 export async function openConsole(options: OpenConsoleDeps): Promise<Console> {
   const { client, connection, authenticator, schemas, name, serve, authorizerProperties = new Map(), ...deps } = options
   const nodes = new ClusterEndpoints(client, connection)
@@ -73,14 +73,14 @@ class ClusterEndpoints implements NodeEndpoints {
 
   async get(node: number, path: string): Promise<string> {
     const endpoint = (await this.endpoints()).find((one) => one.node === node)
-    // It may have been starting when the endpoints were looked up.
+    // Expire the cache early, because the node may still have been starting at the last lookup.
     if (endpoint === undefined || endpoint.failure !== undefined)
       this.foundUntilMs = Math.min(this.foundUntilMs, performance.now() + MISSING_MS)
     if (endpoint === undefined) throw new MillraceError('UNREACHABLE', `Node ${node} is not a running broker.`)
     return getText(endpoint, path)
   }
 
-  /** A node that could not be asked may have one. */
+  /** Whether any node has an HTTP endpoint. A node that could not be queried is assumed to have one. */
   async haveAny(): Promise<boolean> {
     const found = await this.endpoints().catch(() => null)
     return found === null || found.some(({ url, failure }) => url !== null || failure !== undefined)
@@ -90,7 +90,7 @@ class ClusterEndpoints implements NodeEndpoints {
     const now = performance.now()
     if (this.found !== null && now < this.foundUntilMs) return this.found
     this.foundUntilMs = now + VALID_MS
-    // The credentials are read again, too, because a token is valid for some time only.
+    // Re-read the credentials as well, because tokens expire.
     const found = httpAccess(this.connection).then((access) => httpEndpoints(this.client, access))
     found.catch(() => (this.found = null))
     this.found = found

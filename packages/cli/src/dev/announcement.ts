@@ -4,7 +4,7 @@ import { withProgramName } from '../program-name.ts'
 import { type DevCluster, type DevOptions, LOOPBACK, ownUrl, REGISTRY_PORT } from './cluster.ts'
 import type { DevNodes } from './listeners.ts'
 
-/** A development cluster that is ready, with the addresses of what runs beside it. */
+/** A development cluster that is ready, with the addresses of its services. */
 export interface ReadyCluster extends DevNodes {
   readonly cluster: DevCluster
   readonly topics: readonly string[]

@@ -3,23 +3,26 @@ import type { Client } from '@millrace/client'
 
 export interface DevOptions {
   readonly nodes: number
-  /** 0: free ports. */
+  /** The first node's client port, or 0 to pick free ports. */
   readonly port: number
   /** The bind address of everything except the inter-node listener. Default: 127.0.0.1. */
   readonly host?: string
-  /** Advertised addresses, as `host` or `host:port`: the first on `port`, each additional one on its own port. */
+  /**
+   * The addresses to advertise, as `host` or `host:port`. The first uses `port`, and each additional address uses its
+   * own port.
+   */
   readonly advertise?: readonly string[]
-  /** A file that will have the first address to advertise. */
+  /** A file from which to read the first advertised address, once it has been written. */
   readonly advertiseFile?: string
-  /** The port of the first node's HTTP endpoint. Default: 20,000 above `port`, or free ones. */
+  /** The port of the first node's HTTP endpoint. Defaults to `port` + 20,000, or a free port if that is taken. */
   readonly httpPort?: number
-  /** The port at which other nodes reach the first one. Default: 10,000 above `port`, or free ones. */
+  /** The first node's inter-node port. Defaults to `port` + 10,000, or a free port if that is taken. */
   readonly peerPort?: number
-  /** False: without a schema registry. */
+  /** Whether to run a schema registry. */
   readonly registry: boolean
   /** The port of the schema registry. Default: 8081, or a free one. */
   readonly registryPort?: number
-  /** False: without a console. */
+  /** Set to false to run without a console. */
   readonly console?: boolean
   /** The port of the console. Default: 8080, or the next free one. */
   readonly consolePort?: number
@@ -28,40 +31,42 @@ export interface DevOptions {
   readonly topic?: readonly string[]
   readonly json?: boolean
   readonly verbose?: boolean
-  /** Whether to run a worker for connectors, or the port of its REST API. */
+  /** Whether to run a Connect worker. A number also sets the port of its REST API. */
   readonly connect?: true | number
-  /** A file with connectors for this worker. */
+  /** A file with the connectors for the Connect worker. */
   readonly connectors?: string
-  /** A cluster file, or a directory of them. */
+  /** The cluster file to apply, or a directory of cluster files. */
   readonly apply?: string
-  /** Settings of all nodes, which override those of the environment. */
+  /** Settings for all nodes. They override environment variables. */
   readonly settings?: Readonly<Record<string, string>>
   /** Runs before anything else uses the cluster. If it rejects, the cluster is stopped. */
   readonly fill?: (client: Client) => Promise<void>
 }
 
-/** The ports of one node. */
 export interface NodePorts {
   readonly client: number
-  /** For the other nodes. */
+  /** The port for inter-node connections. */
   readonly peer: number
   readonly http: number
-  /** Of the schema registry, which only the first node has; null if there is none. */
+  /** The port of the schema registry, or null if the node runs none. Only the first node can run it. */
   readonly registry: number | null
-  /** Ports of listeners that advertise their own address, where `client` advertises another. */
+  /**
+   * The port of extra listeners that advertise their bind address. It is needed when the `client` listener advertises a
+   * different address.
+   */
   readonly spare?: number
-  /** Settings that replace the usual ones, with which the node listens on 127.0.0.1. */
+  /** Overrides for the default settings, which make the node listen on 127.0.0.1. */
   readonly settings?: Readonly<Record<string, string>>
 }
 
 export const LOOPBACK = '127.0.0.1'
 
-/** Whether the host means all interfaces. */
+/** Whether the host is a wildcard address, which binds all interfaces. */
 export function isWildcardHost(host: string): boolean {
   return ['0.0.0.0', '::'].includes(canonicalAddress(host))
 }
 
-/** Where this machine reaches what listens on the host. */
+/** Returns the address that a local client uses to reach a server bound to `host`. */
 export function ownHost(host = LOOPBACK): string {
   return isWildcardHost(host) ? LOOPBACK : host
 }
@@ -78,22 +83,22 @@ export const CONSOLE_PORT = 8080
 
 /** A cluster that `millrace dev` runs. */
 export interface DevCluster {
-  /** The data directory; null if it is in memory. */
+  /** The data directory, or null if the data is kept in memory. */
   readonly dir: string | null
   /** Whether the data is kept when the cluster stops. */
   readonly persistent: boolean
   /** Rejects when a node cannot start. */
   readonly ready: Promise<void>
-  /** Starts the worker for connectors, if there is to be one. Resolves with the URL of its REST API. */
+  /** Starts the Connect worker, if configured, and returns the URL of its REST API. */
   startWorker?(): Promise<string>
   /**
-   * Opens the console, if there is to be one, which reads schemas from the registry at this address. Resolves with its address, or with null if it cannot be
-   * opened, which is then printed.
+   * Opens the console, if configured, with the given schema registry. Returns the console's address. On failure, prints
+   * the error and returns null.
    */
   openConsole?(registry?: string | null): Promise<string | null>
-  /** Whether the schema registry has its port. Only a node in this process can say so without a request. */
+  /** Whether the schema registry has bound its port. Available only for an in-process node. */
   hasRegistry?(): Promise<boolean>
-  /** Kills one node without a clean stop. Only where each node is a process. */
+  /** Kills one node without a clean shutdown. Available only if the nodes are separate processes. */
   killNode?(id: number): Promise<void>
   /** Starts a node that was killed, with its data. */
   startNode?(id: number): void

@@ -11,24 +11,27 @@ import { devLogger, type DevLogOptions } from './logger.ts'
 
 interface EmbeddedConsoleOptions {
   readonly bootstrap: readonly string[]
-  /** Default: 127.0.0.1. */
+  /** The bind address. Defaults to 127.0.0.1. */
   readonly host?: string | undefined
-  /** Default: 8080, or the next free one. */
+  /** The console's port. Defaults to 8080, or the next free port. */
   readonly port?: number | undefined
   readonly supervisor: ServiceSupervisor
 }
 
-/** Clients connect at once and users later, so the console starts after this time, unless somebody opens it sooner. */
+/**
+ * The console's startup is delayed by this time so that clients are served first. Opening the console starts it
+ * immediately.
+ */
 const START_AFTER_MS = 3_000
 
-/** The supervisor of the console, and of the schema registry of a node in this process. */
+/** Creates the supervisor that runs the console and, for an in-process node, the schema registry. */
 export function devSupervisor(memory: SharedMemory, options: DevLogOptions = {}): ServiceSupervisor {
   return superviseServices(devLogger(options), memory)
 }
 
 /**
- * A development cluster with a console, which stops before the cluster. It belongs to this command and not to a node,
- * so that it keeps running when a node is killed.
+ * Adds a console to a development cluster, and stops it before the cluster. This command owns the console, so that it
+ * keeps running when a node is killed.
  */
 export function withConsole(cluster: DevCluster, options: EmbeddedConsoleOptions): DevCluster {
   return {
@@ -59,7 +62,7 @@ async function listen(
     try {
       return (await supervisor.listen(service, basicWorld().streams, at)).port
     } catch (error) {
-      // Another process took the free port first.
+      // Try again if another process took the free port first.
       if (port !== undefined || (error as MillraceError).code !== 'PORT_TAKEN') throw error
     }
   }

@@ -5,11 +5,11 @@ import { httpPort, peerPort, sparePort } from '../node-ports.ts'
 import { startsByNpm } from '../program-name.ts'
 import { CONSOLE_PORT, type DevOptions, LOOPBACK, type NodePorts, ownHost, REGISTRY_PORT } from './cluster.ts'
 
-/** The ports of further listeners for clients. */
+/** The ports of additional client listeners. */
 interface ExtraPorts {
-  /** Those that the user has chosen for the first node. */
+  /** The first node's extra advertised ports, as chosen by the user. */
   readonly advertised: readonly number[]
-  /** Whether each node needs one more. */
+  /** Whether each node needs a spare port (see `NodePorts.spare`). */
   readonly spare: boolean
 }
 
@@ -17,9 +17,11 @@ const OTHER_PORTS_DISTANCE = 100
 const LOWEST_OTHER_PORT = 9_192
 
 /**
- * The ports of each node. The user chooses those for clients; the others are at fixed distances from them, or free ones where these are in use, unless options
- * choose them, too. With `--port 0` all are free ones. `workerPort` is that of the worker for connectors, if there is one. Throws a `MillraceError` PORT_TAKEN
- * that suggests other ports if a chosen one is in use.
+ * Allocates the ports of each node. The user chooses the client ports. Other ports default to fixed offsets from those,
+ * or to free ports if they are taken. `--port 0` picks free ports throughout. `workerPort` is the Connect worker's
+ * port, if any.
+ *
+ * Throws `MillraceError` PORT_TAKEN, with suggestions, if a port that the user chose is in use.
  */
 export async function allocatePorts(
   options: DevOptions,
@@ -56,14 +58,14 @@ export async function allocatePorts(
   }))
 }
 
-/** The port for the console when the cluster runs, and so has taken its own. */
+/** Finds a free port for the console. Call it after the cluster has bound its own ports. */
 export async function consolePort(host: string): Promise<number> {
   let port = CONSOLE_PORT
   while ((await problemAt(host, port)) !== null || !(await isAlone(port))) port++
   return port
 }
 
-/** Allocates the ports of one address, each for one use. */
+/** Allocates ports on one address, never handing out a port twice. */
 class PortAllocator {
   private readonly host: string
   private readonly used: number[]
@@ -77,7 +79,7 @@ class PortAllocator {
     return new PortAllocator(host, this.used)
   }
 
-  /** `otherwise` says what to do if one is in use. */
+  /** Reserves the ports. If one is in use, throws an error with the hint that `otherwise` returns. */
   async take(ports: readonly number[], otherwise: () => string | Promise<string>): Promise<void> {
     for (const port of ports) {
       const code = await problemAt(this.host, port)
@@ -89,7 +91,7 @@ class PortAllocator {
     this.used.push(...ports)
   }
 
-  /** The ports that an option has chosen; null without the option. */
+  /** Reserves `count` consecutive ports from the one that an option sets. Returns null if the option was not given. */
   async choose(option: string, first: number | undefined, count: number): Promise<readonly number[] | null> {
     if (first === undefined) return null
     const ports = portRange(first, count)
@@ -103,7 +105,7 @@ class PortAllocator {
     return ports
   }
 
-  /** These ports, with free ones instead of null and of those that are in use. */
+  /** Reserves the preferred ports, substituting a free port for each one that is null or in use. */
   async derive(usual: readonly (number | null)[]): Promise<readonly number[]> {
     for (let port of usual) {
       while (port === null || this.used.includes(port) || (await problemAt(this.host, port)) !== null)
@@ -136,19 +138,22 @@ async function otherPort(port: number, nodes: number, host: string): Promise<num
 }
 
 /**
- * Whether the port is also free on other addresses. Otherwise the OS may let both processes listen, and clients of the other one, perhaps also a registry
- * or a console, would reach ours.
+ * Whether the port is also free on all other addresses. If not, the OS may let two processes listen on it, and the
+ * other process's clients could reach ours.
  */
 async function isAlone(port: number): Promise<boolean> {
   return (await listenProblem('::', port)) !== 'EADDRINUSE'
 }
 
-/** macOS and Windows let a process listen on all interfaces while another one has the port on 127.0.0.1, and gets the connections to it. */
+/**
+ * Returns the error from binding the port, or null. A wildcard host is also probed on 127.0.0.1: macOS and Windows
+ * allow the wildcard bind even if another process holds that address and would receive its connections.
+ */
 async function problemAt(host: string, port: number): Promise<string | null> {
   return (await listenProblem(host, port)) ?? (ownHost(host) === host ? null : listenProblem(ownHost(host), port))
 }
 
-/** The error of the system; null if the port is free. */
+/** Tries to listen on the port. Returns the system's error code, or null if the port is free. */
 function listenProblem(host: string, port: number): Promise<string | null> {
   return new Promise((resolve) => {
     const probe = createServer()

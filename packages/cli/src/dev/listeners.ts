@@ -12,9 +12,9 @@ import { ownNetworks } from './neighbours.ts'
 /** The nodes of a development cluster, and how clients reach them. */
 export interface DevNodes {
   readonly nodes: readonly NodePorts[]
-  /** For clients on the same machine or in the same container, such as the console. */
+  /** The bootstrap addresses for clients on the same machine or in the same container, such as the console. */
   readonly local: readonly string[]
-  /** The bootstrap addresses of each listener. The first is that of `--port`. */
+  /** The bootstrap addresses of each listener, starting with the `--port` listener. */
   readonly advertised: readonly string[]
 }
 
@@ -23,13 +23,16 @@ interface Listener {
   readonly advertised: Address
 }
 
-/** An address of `--advertise`. Port 0 stands for that of `--port`. */
+/** An address given with `--advertise`. Port 0 means the value of `--port`. */
 type Advertised = Address
 
 const POLL_INTERVAL_MS = 50
 const FILE_WAIT_MINUTES = 5
 
-/** Chooses the ports and listeners of all nodes. Throws `UsageError` for wrong addresses, and what `allocatePorts` throws. */
+/**
+ * Chooses the ports and listeners of all nodes. Throws `UsageError` for an invalid address, and passes on errors from
+ * `allocatePorts`.
+ */
 export async function devNodes(options: DevOptions, workerPort: number | null): Promise<DevNodes> {
   const { host = LOOPBACK } = options
   const [first, ...further] = await advertisedBy(options)
@@ -56,7 +59,7 @@ export async function devNodes(options: DevOptions, workerPort: number | null): 
   }
 }
 
-/** The nodes run on one machine, so their listener for each other stays on 127.0.0.1. */
+/** Returns a node's listener settings. All nodes run on one machine, so the inter-node listener stays on 127.0.0.1. */
 function listenerSettings(
   { peer, http, registry }: NodePorts,
   host: string,

@@ -5,7 +5,7 @@ import { networkInterfaces } from 'node:os'
 
 /** An IPv4 network of this machine or container. */
 export interface Network {
-  /** The address that the machine has in it. */
+  /** This machine's address in the network. */
   readonly address: string
   readonly prefixBits: number
 }
@@ -19,13 +19,17 @@ export function ownNetworks(): readonly Network[] {
   return Array.from(byAddress, ([address, prefixBits]) => ({ address, prefixBits }))
 }
 
-/** The gateways in Linux's routing table, which has each address as eight hexadecimal digits with the last byte first. */
+/**
+ * Parses the gateways from Linux's routing table, which writes each address as eight hex digits in little-endian order.
+ */
 export function parseGateways(routes: string): readonly string[] {
   const gateways = routes.matchAll(/^\S+\s+[0-9A-F]{8}\s+([0-9A-F]{8})\s/gm)
   return Array.from(gateways, ([, digits = '']) => Buffer.from(digits, 'hex').reverse().join('.'))
 }
 
-/** Empty on other systems than Linux, which run no containers themselves. */
+/**
+ * Returns this machine's gateways. The list is empty except on Linux, the only system that runs containers natively.
+ */
 function ownGateways(): readonly string[] {
   try {
     return parseGateways(readFileSync('/proc/net/route', 'utf8'))
@@ -35,9 +39,11 @@ function ownGateways(): readonly string[] {
 }
 
 /**
- * Lets one port serve both the host of a container and the containers beside it. A connection to `port` from a neighbour in one of the networks is given to
- * the listener on the address in that network, which advertises that address. A connection through a published port comes from the gateway, from the
- * container's own address or from outside its networks, and stays with the listener of `port`.
+ * Lets one port serve both a container's host and neighbouring containers.
+ *
+ * A connection to `port` from a neighbour is handed to the listener that advertises our address in the neighbour's
+ * network. A connection through a published port stays with the main listener. We recognise it by its source: the
+ * gateway, our own address, or an address outside our networks.
  */
 export function withNeighbours(
   streams: ByteStreams,

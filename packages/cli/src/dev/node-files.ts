@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { printError } from '../output.ts'
 
-/** The maximum number of nodes of one `millrace dev`. */
+/** The maximum number of nodes that `millrace dev` can run. */
 export const MAX_NODES = 9
 /** How long the nodes of a killed `millrace dev` may take to exit. */
 const ENDING_MS = 40_000
@@ -28,15 +28,15 @@ export function nodesWithData(dir: string): readonly number[] {
   return ids.filter((id) => existsSync(nodeFiles(dir, id).data) && !hasNeverJoined(nodeFiles(dir, id).data))
 }
 
-/** A node that could not start, or was stopped before it joined the others, has no part in the cluster. */
+/** Whether a node failed or was stopped before it joined the cluster, and so does not count as a member. */
 function hasNeverJoined(data: string): boolean {
   const meta = join(data, 'meta.properties')
   return existsSync(meta) && !/^cluster\.id=/m.test(readFileSync(meta, 'utf8'))
 }
 
 /**
- * Resolves when no process uses the data of these nodes, or rejects with a `MillraceError` DIRECTORY_LOCKED if that takes too long. After a kill of
- * `millrace dev` its nodes end by themselves.
+ * Waits until no process uses the nodes' data. Nodes exit on their own after `millrace dev` is killed. Rejects with
+ * `MillraceError` DIRECTORY_LOCKED on timeout.
  */
 export async function untilNodesEnded(dir: string): Promise<void> {
   const ids = nodesWithData(dir)
@@ -59,7 +59,7 @@ export async function untilNodesEnded(dir: string): Promise<void> {
     }
 }
 
-/** Deletes the files of a node, and the directory if it is empty then. */
+/** Deletes a node's files, and then the directory if it is empty. */
 export function removeNodeFiles(dir: string, id: number): void {
   for (const path of Object.values(nodeFiles(dir, id)) as string[]) rmSync(path, { recursive: true, force: true })
   try {

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { printError } from '../output.ts'
 
-/** The first request starts the service process of the node, whose watchdog allows as long for that. */
+/** The first request starts the node's service process, so this matches the startup time that its watchdog allows. */
 const TIMEOUT_MS = 60_000
 const POLL_INTERVAL_MS = 50
 

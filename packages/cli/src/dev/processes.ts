@@ -13,7 +13,7 @@ import { devShare, memoryArguments } from '../memory.ts'
 import { printError } from '../output.ts'
 import { SHUTDOWN } from '../signals.ts'
 
-/** Starts a process `millrace server` for each node. Its properties file is next to its data. */
+/** Starts a `millrace server` process for each node, with a properties file next to the node's data. */
 export async function startProcesses(options: DevOptions, ports: readonly NodePorts[]): Promise<DevCluster> {
   const persistent = options.data !== undefined
   const dir = options.data === undefined ? mkdtempSync(join(tmpdir(), 'millrace-dev-')) : resolve(options.data)
@@ -44,7 +44,7 @@ export async function startProcesses(options: DevOptions, ports: readonly NodePo
   failed.catch((error: unknown) => {
     if (stopping) return
     for (const child of children) child.kill('SIGKILL')
-    // The log files are kept for the user.
+    // Delete only the data, so that the user can still read the log files.
     if (!persistent)
       for (const at of ports.keys())
         rmSync(nodeFiles(dir, at + 1).data, { recursive: true, force: true, maxRetries: 10 })
@@ -52,7 +52,7 @@ export async function startProcesses(options: DevOptions, ports: readonly NodePo
     process.exit(1)
   })
   const remove = (): void => {
-    // Retries, because a process that was just killed may still write a file.
+    // Retry, because a process that was just killed may still be writing a file.
     if (!persistent) rmSync(dir, { recursive: true, force: true, maxRetries: 10 })
   }
   const stop = async (): Promise<void> => {
@@ -79,16 +79,16 @@ function startProcess(
   const main = fileURLToPath(new URL('../main.js', import.meta.url))
   const options = [...(verbose ? ['--pretty'] : []), ...(persistent ? [] : ['--temporary', dir])]
   const { ofNode, ofServer } = memoryArguments(devShare(ports.length))
-  // Node 22 starts its thread pool before `main.js` can size it.
+  // Set the thread pool size here, because Node 22 starts the pool before `main.js` can size it.
   const env = { UV_THREADPOOL_SIZE: '54', ...process.env }
-  // The IPC channel shows the node when this process has ended.
+  // The IPC channel lets the node detect that this process has exited.
   const child = spawn(
     process.execPath,
     [...ofNode, main, 'server', '--config', files.properties, ...options, ...ofServer],
     {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       ...currentSystem().background,
-      // Variables for another node, such as KAFKA_LISTENERS, must not change this cluster.
+      // Drop variables such as KAFKA_LISTENERS, which are meant for another node and must not affect this cluster.
       env: Object.fromEntries(Object.entries(env).filter(([name]) => variableToSetting(name) === null)),
     },
   )
@@ -100,7 +100,7 @@ function startProcess(
 async function end(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return
   const gone = once(child, 'exit')
-  // An error means that the process is ending already.
+  // A send error only means that the process is already exiting.
   child.send(SHUTDOWN, () => undefined)
   const killTimer = setTimeout(() => child.kill('SIGKILL'), 15_000)
   await gone

@@ -3,10 +3,10 @@ import { isMeantForSecurity } from '@millrace/settings'
 import { invalidSettings } from '../node-settings.ts'
 import { type NodePorts, properties } from './cluster.ts'
 
-/** What a development cluster makes of variables such as `KAFKA_NUM_PARTITIONS`. */
+/** The environment variables, such as `KAFKA_NUM_PARTITIONS`, that a development cluster applies or ignores. */
 export interface DevVariables {
   readonly honoured: readonly Property[]
-  /** Each with the reason. */
+  /** The ignored variables, each with the reason. */
   readonly ignored: readonly string[]
 }
 
@@ -16,8 +16,9 @@ const DIRECTORY_KEYS = /^(?:metadata\.)?log\.dirs?$/
 const REPLICAS = /(?:replication\.factor|min\.isr|min\.insync\.replicas)$/
 
 /**
- * Reads the variables as `millrace server` does. One that cannot be honoured does not stop the start, because it may be meant for another program in the same
- * shell. Throws a `MillraceError` CONFIG_INVALID only if those that are left contradict other settings.
+ * Reads settings from the environment as `millrace server` does. Unusable variables are ignored, because they may be
+ * meant for another program. Throws `MillraceError` CONFIG_INVALID only if the remaining variables conflict with other
+ * settings.
  */
 export function devVariables(
   variables: Readonly<Record<string, string | undefined>>,

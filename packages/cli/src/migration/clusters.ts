@@ -5,11 +5,14 @@ import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 
 export interface MigrateOptions extends ClusterOptions {
-  /** The client settings of the source. */
+  /** The client properties file for the source cluster. */
   readonly from?: string
 }
 
-/** A source that is lost must not hold up a command for long. Once it has responded, calls may wait for an election. */
+/**
+ * The timeout for the source's first response, kept short so that commands fail fast if it is down. Later calls may
+ * wait longer, for an election.
+ */
 const FIRST_RESPONSE_MS = 5_000
 
 export async function withClusters(
@@ -22,12 +25,15 @@ export async function withClusters(
       'The source is missing.',
       'Specify a properties file with its bootstrap.servers: --from kafka.properties',
     )
-  // Inside withClient, an unreachable source would get the hint meant for the target cluster.
+  // Connect to the source outside `withClient`, which would add a hint about the target cluster to the error.
   await using source = await openSource(from)
   await withClient(options, (target) => use(source, target))
 }
 
-/** The environment configures the target cluster, so only the file applies. Throws UNREACHABLE if the source does not respond, and REQUEST_REFUSED if it rejects the credentials. */
+/**
+ * Connects to the source cluster using only the file, because environment variables configure the target. Throws
+ * UNREACHABLE if the source does not respond, and REQUEST_REFUSED if it rejects the credentials.
+ */
 export async function openSource(file: string): Promise<Client> {
   const connection = await connectionOptions(file)
   const source = createClient({ clientId: 'millrace-migrate', ...connection })
@@ -35,11 +41,11 @@ export async function openSource(file: string): Promise<Client> {
     await source.admin.describeCluster({ timeoutMs: FIRST_RESPONSE_MS })
     return source
   } catch (error) {
-    // It has responded. Each command has its own message for a source that is too old.
+    // The source is reachable but too old, which each command reports in its own way.
     if (isUnsupported(error)) return source
     await source.close({ timeoutMs: 0 })
     const addresses = [connection.bootstrap].flat().join()
-    // Such a source is alive, and must not be mistaken for a lost one.
+    // A source that denies access is still alive, so do not report it as unreachable.
     if (isAccessError(error))
       throw new MillraceError(
         'REQUEST_REFUSED',
@@ -57,7 +63,10 @@ export async function openSource(file: string): Promise<Client> {
   }
 }
 
-/** The copies that these names and patterns match with their related topics, or all. Throws if there is none: a command that has nothing to do must not look like a success. */
+/**
+ * Returns the mirror topics that match the patterns (all by default), with their related topics. Throws if none match,
+ * so that a command with nothing to do does not appear to succeed.
+ */
 export async function matchMirrorTopics(target: Client, patterns: readonly string[]): Promise<readonly MovedTopic[]> {
   const all = await movedTopics(target)
   const { topics, unknown } = matchingTopics(all, patterns)

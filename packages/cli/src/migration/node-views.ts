@@ -6,7 +6,10 @@ import { getJson, httpEndpoints, HttpRejection, namedEndpoints } from '../http-e
 
 const DENIALS: ReadonlySet<string> = new Set(['CLUSTER_AUTHORIZATION_FAILED', 'LOGIN_REQUIRED', 'CERTIFICATE_REQUIRED'])
 
-/** What the nodes report about their copies. Null for a node whose HTTP endpoint does not respond. A node that denies access has that as its problem. */
+/**
+ * Fetches each node's report on its mirror topics. The entry is null if the node's HTTP endpoint does not respond.
+ * Denied access is reported as a problem of that node.
+ */
 export async function nodeViews(
   target: Client,
   connection: ConnectionSettings,

@@ -4,7 +4,9 @@ import type { NodeProcess } from './node-process.ts'
 
 const JSON_TYPE = 'application/json; charset=utf-8'
 
-/** What `http.listener` serves for all nodes of this machine: their health together, and their metrics with the id of the node. */
+/**
+ * Serves `http.listener` for all nodes on this machine: their combined health, and their metrics labelled by node ID.
+ */
 export class MachineHealth {
   private readonly nodes: readonly NodeProcess[]
 
@@ -13,17 +15,18 @@ export class MachineHealth {
   }
 
   async read(path: string, caller: HttpCaller | null): Promise<HttpResponse> {
-    // The supervisor restarts nodes that exit, so a lost node is no reason to restart all of them.
+    // Always report alive. The supervisor restarts a node that exits, so one failed node must not cause a restart of
+    // all nodes.
     if (path === '/livez') return json(200, { alive: true })
     if (path === '/readyz') return this.readiness()
     return (await this.checkAccess(caller)) ?? this.responseTo(path)
   }
 
-  /** The nodes know the users and the ACLs, and each of them decides in the same way. */
+  /** Delegates the access check to any available node, because all nodes have the same users and ACLs. */
   private async checkAccess(caller: HttpCaller | null): Promise<HttpResponse | null> {
     for (const node of this.nodes) {
       const response = await node.request('/', caller)
-      // A node that is starting does not know them yet.
+      // Skip a node that is still starting (503), because it has not loaded the users and ACLs yet.
       if (response !== null && response.status !== 503) return response.status === 200 ? null : response
     }
     return problem(503, 'NO_NODE_ANSWERS', 'No node on this machine is ready. Check their logs.')

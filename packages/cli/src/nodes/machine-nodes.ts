@@ -14,13 +14,14 @@ export interface MachineNode {
   readonly id: number
   /** The settings that differ from the file, as `key=value`. */
   readonly overrides: readonly string[]
-  /** Its HTTP endpoint, from this machine. */
+  /** The local URL of the node's HTTP endpoint. */
   readonly url: string
 }
 
 /**
- * The settings of `count` nodes, derived from those of one. The first one keeps its id, its ports and its data, so that a node which was alone
- * before keeps working. Only the first one is a controller. All have one rack, so that the replicas of a partition are on different machines.
+ * Derives the settings of `count` nodes from one node's settings. The first node keeps its ID, ports and data, so that
+ * an existing single node keeps working, and is the only controller. All nodes share a rack, so that a partition's
+ * replicas go to different machines.
  */
 export function machineNodes(config: NodeConfig, count: number): readonly MachineNode[] {
   const { nodeId, http } = config
@@ -45,12 +46,12 @@ export function machineNodes(config: NodeConfig, count: number): readonly Machin
   })
 }
 
-/** The start would otherwise fail with a port that another process seems to use. */
+/** Throws if the nodes' ports overlap. Otherwise startup would fail with a misleading "port in use" error. */
 function rejectSharedPorts(config: NodeConfig, http: Address, count: number): void {
   const { listeners, peer, registry, console, properties } = config
   const all = [http, registry, console].filter((address) => address !== null)
   for (let at = 0; at < count; at++) {
-    // Only the first node is a controller. The others have this listener if the file names it.
+    // Only the first node is a controller. The others have a peer listener only if `peer.listener.name` is set.
     const own = at === 0 || properties.has('peer.listener.name') ? [...listeners, peer] : listeners
     all.push({ ...http, port: shiftPort(http.port, at + 1) })
     all.push(...own.map(({ bind }) => ({ ...bind, port: shiftPort(bind.port, at) })))
@@ -75,7 +76,7 @@ function extraNodeOverrides(config: NodeConfig, at: number): readonly string[] {
   return [
     `node.id=${id}`,
     'process.roles=broker',
-    // One for each machine is enough, and has the address that the file says.
+    // Only the first node runs the registry and the console, at the addresses in the file.
     'schema.registry.listener=',
     'console.listener=',
     `listeners=${text('bind')}`,
@@ -87,8 +88,8 @@ function extraNodeOverrides(config: NodeConfig, at: number): readonly string[] {
 }
 
 /**
- * The node count for `--nodes`. `auto` is one per core as far as memory allows, but never fewer than the nodes with data here. Rejects a smaller
- * count, because the records of the other nodes would be missing.
+ * Resolves `--nodes` to a count. `auto` means one node per core, limited by memory, but at least the number of nodes
+ * that have data here. An explicit count below that number is rejected, because records would go missing.
  */
 export function nodeCount(
   wanted: string,
@@ -109,7 +110,7 @@ export function nodeCount(
   )
 }
 
-/** The number of nodes up to the last one that has a directory. */
+/** Returns the node count needed to include every node that has a data directory. */
 function existingNodes(logDirs: readonly string[], nodeId: number): number {
   const ids = logDirs.flatMap((path) => listDirectories(join(path, NODES_DIRECTORY))).map(Number)
   return Math.max(0, ...ids.map((id) => (id - nodeId) / ID_DISTANCE).filter(Number.isInteger)) + 1

@@ -1,6 +1,6 @@
 /**
- * Joins the metrics of several nodes, in Prometheus's text format. Each sample gets the label `node`, because otherwise those of different nodes
- * would be the same one. The samples of a metric stay together, as the format requires.
+ * Merges the Prometheus metrics of several nodes, adding a `node` label to tell their samples apart. The samples of
+ * each metric stay together, as the text format requires.
  */
 export function mergeMetrics(nodes: readonly { readonly node: number; readonly text: string }[]): string {
   const families = new Map<string, string[]>()
@@ -25,7 +25,7 @@ export function mergeMetrics(nodes: readonly { readonly node: number; readonly t
 function withNode(sample: string, node: number): string {
   const nameEnd = /[{ ]/.exec(sample)?.index ?? sample.length
   const [name, rest] = [sample.slice(0, nameEnd), sample.slice(nameEnd)]
-  // Some metrics of the controller name another node.
+  // Keep an existing `node` label. Some controller metrics use it to refer to another node.
   if (/^\{(?:[^"]*"(?:[^"\\]|\\.)*",)*node="/.test(rest)) return sample
   return rest.startsWith('{') ? `${name}{node="${node}",${rest.slice(1)}` : `${name}{node="${node}"}${rest}`
 }

@@ -10,7 +10,7 @@ import type { MachineNode } from './machine-nodes.ts'
 const MAIN = fileURLToPath(new URL('../main.js', import.meta.url))
 /** The initial and maximum restart backoff. */
 const BACKOFF_MS = { first: 1_000, max: 30_000 }
-/** After this time a process counts as healthy, and its next failure as the first one. */
+/** A process that has run for this long is considered healthy, and its restart backoff is reset. */
 const STEADY_MS = 60_000
 const REQUEST_TIMEOUT_MS = 4_000
 const POLL_MS = 200
@@ -22,14 +22,14 @@ interface NodeReadiness {
   readonly warnings: readonly { readonly reason: string; readonly message: string }[]
 }
 
-/** A request from the supervisor to a node's HTTP endpoint. The caller is null if the supervisor asks on its own behalf. */
+/** A request from the supervisor to a node's HTTP endpoint. `caller` is null for the supervisor's own requests. */
 export interface NodeRequest {
   readonly id: number
   readonly path: string
   readonly caller: HttpCaller | null
 }
 
-/** The response to the request with this id; null if the node has not started yet. */
+/** A node's reply to the request with this ID. The response is null if the node has not started yet. */
 export interface NodeReply {
   readonly id: number
   readonly response: NodeResponse | null
@@ -39,9 +39,11 @@ export interface NodeResponse extends HttpResponse {
   readonly body: readonly string[]
 }
 
-/** How a process begins: the arguments of `millrace server` that all nodes share, and the log of the supervisor. */
+/**
+ * The options for launching a node: the `millrace server` arguments that all nodes share, and the supervisor's logger.
+ */
 export interface LaunchOptions {
-  /** The options of Node itself. */
+  /** The options for the Node.js executable. */
   readonly ofNode: readonly string[]
   readonly args: readonly string[]
   readonly log: Logger
@@ -59,7 +61,9 @@ export class NodeProcess {
   private lastRequestId = 0
   private readonly failedToStart: (code: number) => void
 
-  /** `failedToStart` is called if the process ends before it has served for the first time: then its settings are wrong. */
+  /**
+   * `failedToStart` is called if the process exits before it has ever served requests, which indicates bad settings.
+   */
   constructor(node: MachineNode, launch: LaunchOptions, failedToStart: (code: number) => void) {
     this.node = node
     this.launch = launch
@@ -136,7 +140,9 @@ export class NodeProcess {
     return readiness
   }
 
-  /** Resolves when the node serves clients and its replicas are in sync, or with false if it is stopped before. */
+  /**
+   * Resolves with true once the node serves clients and its replicas are in sync, or with false if it is stopped first.
+   */
   async becomesReady(): Promise<boolean> {
     while (!this.stopping) {
       if ((await this.readiness()).ready) return true

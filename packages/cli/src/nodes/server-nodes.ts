@@ -10,16 +10,16 @@ import { type MachineNode, machineNodes, nodeCount } from './machine-nodes.ts'
 import { NodeProcess } from './node-process.ts'
 
 export interface ServerNodesOptions extends SettingsOptions {
-  /** `auto`, or a number. */
+  /** The number of nodes, or `auto`. */
   readonly nodes: string
   readonly pretty?: boolean
-  /** For all nodes together, in bytes. */
+  /** The memory limit for all nodes together, in bytes. */
   readonly memory?: number
 }
 
 /**
- * Runs several nodes with one properties file, each in a process of its own, because one process uses one core. SIGUSR2 restarts them one after
- * the other.
+ * Runs several nodes from one properties file as separate processes, because a process uses only one core. SIGUSR2
+ * triggers a rolling restart.
  */
 export async function serverNodes(options: ServerNodesOptions): Promise<void> {
   const config = loadConfig(options)
@@ -107,7 +107,8 @@ class Supervisor {
   }
 
   /**
-   * Restarts the nodes one after the other, with the settings that the file has now. Each must have its replicas in sync before the next one stops.
+   * Performs a rolling restart with the file's current settings. Each node's replicas must be in sync before the next
+   * node stops.
    */
   async restart(): Promise<void> {
     if (this.restarting || this.stopped) return
@@ -117,14 +118,14 @@ class Supervisor {
       const settings = machineNodes(config, this.nodes.length)
       this.world.log.info({}, 'starting a rolling restart of the nodes')
       for (const [at, node] of this.nodes.entries()) {
-        // Another one may have failed meanwhile.
+        // Check all nodes again, because another node may have failed in the meantime.
         if (!(await this.allReady())) return
         await node.stop()
         if (this.stopped) return
         node.node = settings[at] as MachineNode
         node.start()
       }
-      // The file may have another certificate now.
+      // Reopen the HTTP listener, because the certificate in the file may have changed.
       await this.listen(config)
       if (await this.allReady()) this.world.log.info({}, 'all nodes were restarted')
     } catch (error) {
@@ -139,7 +140,7 @@ class Supervisor {
     return ready.every(Boolean)
   }
 
-  /** The log of the node, or its message, gives the reason. */
+  /** Stops all nodes and exits, because one node cannot start. That node has already logged the reason. */
   private async giveUp(id: number, code: number): Promise<void> {
     if (this.stopped) return
     this.world.log.error({ node: id, code }, 'a node cannot start; stopping all nodes')

@@ -2,7 +2,7 @@
 import type { Client } from '@millrace/client'
 import { join } from 'node:path'
 
-/** The ids of the nodes of one machine differ by this number, so the ids in the files of the machines must be smaller. */
+/** The step between the IDs of nodes on one machine. The node IDs in properties files must be smaller than this. */
 export const ID_DISTANCE = 1_000
 /** The subdirectory of a log directory that holds the log directories of the additional nodes. */
 export const NODES_DIRECTORY = 'nodes'
@@ -12,7 +12,10 @@ interface BrokerDirectory {
   readonly path: string
 }
 
-/** The other nodes that may still use the disk of this directory. One that is down counts, because its replicas are unknown. */
+/**
+ * Returns the other nodes that may still use this directory's disk. Nodes that are down are included, because their
+ * replicas are unknown.
+ */
 export async function undrainedNodes({ admin }: Client, drained: BrokerDirectory): Promise<readonly number[]> {
   const { brokers } = await admin.describeCluster({ includeFenced: true })
   const host = brokers.find(({ id }) => id === drained.broker)?.host

@@ -4,19 +4,22 @@ import { toCliError, openRegistry, type RegistryOptions } from './registry-acces
 import { parseSchemaType } from './schema-files.ts'
 
 export interface DecodeOptions extends RegistryOptions {
-  /** Decode all keys and values that name a schema. */
+  /** Whether to decode every key and value that has a schema ID. */
   readonly decode?: boolean
   readonly keyFormat?: string
   readonly valueFormat?: string
   readonly bytesWithLength?: boolean
 }
 
-/** Decodes the keys and values that have a schema; the others are null in `decoded`. Rejects only if the registry cannot be asked. */
+/**
+ * Decodes the keys and values that have a schema, and leaves the rest null in `decoded`. Rejects only if the registry
+ * is unavailable.
+ */
 export type Decode = (records: readonly ConsumedRecord[]) => Promise<readonly DecodedRecord[]>
 
 const DECODERS = { AVRO: 'avro', PROTOBUF: 'protobuf', JSON: 'json-schema' } as const
 
-/** Decodes the parts that the options of `consume` name. */
+/** Returns a decoder for keys, values or both, as the `consume` options specify. */
 export async function openDecode({
   decode = false,
   keyFormat,

@@ -11,7 +11,7 @@ export interface GivenOptions extends RegistryOptions {
   readonly reference?: readonly string[]
 }
 
-/** The schemas of a command with `SUBJECT FILE...` or `DIRECTORY`. */
+/** Reads the schemas that a command was given as `SUBJECT FILE...` or `DIRECTORY`. */
 export function givenSchemas(
   command: string,
   first: string,
@@ -42,7 +42,10 @@ export function givenSchemas(
   return files.map((path) => ({ ...readSchemaFile(path, type), subject: first, references }))
 }
 
-/** `versions` has those that the schemas of a directory got so far, by their subjects. */
+/**
+ * Prepares a schema for registration. Its references are resolved with `versions`, which maps each subject registered
+ * so far to its version.
+ */
 export function toRegister(
   { type, schema, references }: DirectorySchema,
   versions: ReadonlyMap<string, number>,

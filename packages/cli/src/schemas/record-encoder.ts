@@ -7,27 +7,27 @@ import { readSchemaFile, parseReferences, parseSchemaType } from './schema-files
 export interface EncodeOptions extends RegistryOptions {
   readonly keyFormat?: string
   readonly valueFormat?: string
-  /** Files with the schemas. Default: the latest ones in the registry. */
+  /** The key and value schema files. By default, the latest schemas in the registry are used. */
   readonly keySchema?: string
   readonly schema?: string
-  /** What the schema of the values uses. */
+  /** The other schemas that the value schema references. */
   readonly reference?: readonly string[]
-  /** Whether the command names a registry, which then must have a purpose. */
+  /** Whether a registry was given on the command line. If so, some other option must make use of it. */
   readonly hasRegistry?: boolean
-  /** The message of a Protobuf schema with several. */
+  /** Selects the message type if the Protobuf schema defines several. */
   readonly message?: string
 }
 
 /** Turns JSON into the bytes of a key or value. Throws if it does not fit the schema. */
 export type Encode = (json: string) => Uint8Array
 
-/** How keys and values are encoded; null leaves them as they are. */
+/** The encoders for keys and values. A null encoder leaves the bytes unchanged. */
 export interface RecordEncoder {
   readonly key: Encode | null
   readonly value: Encode | null
 }
 
-/** Gets the schemas from the registry, or registers those of the files. */
+/** Creates the encoders, fetching their schemas from the registry or registering the given schema files. */
 export async function openEncoder(topic: string, options: EncodeOptions): Promise<RecordEncoder> {
   const key = formatOptions('--key-format', options.keyFormat, options.keySchema)
   const value = formatOptions('--value-format', options.valueFormat, options.schema)

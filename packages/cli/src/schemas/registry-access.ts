@@ -12,18 +12,18 @@ import { givenSettings } from '../client-settings.ts'
 import { UsageError } from '../failure.ts'
 import { displayName, watchReader } from '../output.ts'
 
-/** The options of every command that asks a schema registry. */
+/** The options of every command that uses a schema registry. */
 export interface RegistryOptions {
-  /** The URL of any registry with Confluent's API, or several of one cluster. */
+  /** The URL of a Confluent-compatible registry, or the URLs of several of its instances. */
   readonly registry?: string
-  /** A properties file of Kafka's clients, which may have the registry and its credentials, too. */
+  /** A Kafka client properties file, which may also hold the registry's URL and credentials. */
   readonly commandConfig?: string
   readonly json?: boolean
 }
 
 export const DEFAULT_REGISTRY = 'http://127.0.0.1:8081'
 
-/** Runs `use` with the registry. Errors say what a user of the command line can do. */
+/** Runs `use` with a registry client, and rewrites error hints for command-line users. */
 export async function withRegistry<T>(
   options: RegistryOptions,
   use: (registry: SchemaRegistry) => Promise<T>,
@@ -49,8 +49,8 @@ export async function openRegistry(options: RegistryOptions): Promise<SchemaRegi
 }
 
 /**
- * Reads the registry's URL, TLS settings and credentials as `registryOptions` does. Without credentials of its own, a registry gets those of the cluster
- * only over HTTPS.
+ * Reads the registry's URL, TLS settings and credentials, as `registryOptions` does. If no registry credentials are
+ * set, the cluster's credentials are used, but only over HTTPS.
  */
 export async function registryConnection(options: RegistryOptions): Promise<RegistryConnection> {
   const settings = givenSettings(options.commandConfig)
@@ -62,7 +62,7 @@ export async function registryConnection(options: RegistryOptions): Promise<Regi
   const { sasl } = connection
   const inherits = sasl !== undefined && url.every(isHttps)
   const tls = own.tls ?? (url.some(isHttps) ? connection.tls : undefined)
-  // A registry on the internet has a certificate of a public CA.
+  // Trust the public CAs as well as the cluster's CA, in case the registry is on the internet.
   const trusted = tls &&
     tls !== true && { ...tls, ...(tls.ca !== undefined && { ca: [...rootCertificates, tls.ca].flat() }) }
   return { ...own, url, ...(inherits && { connection: { sasl } }), ...(trusted && { tls: trusted }) }
@@ -75,8 +75,8 @@ function isHttps(url: string): boolean {
 }
 
 /**
- * Keeps the cluster's security settings only where the registry uses them. A command that asks only the registry thus accepts a file for brokers that it
- * could not connect to, and `ssl.…` applies to HTTPS whatever the protocol of the brokers is.
+ * Drops the cluster's security settings that the registry does not use, so that unusable broker settings cannot break a
+ * registry-only command. The `ssl.*` settings apply to HTTPS regardless of the brokers' protocol.
  */
 function settingsFor(url: readonly string[], settings: Settings): Settings {
   const entries = Object.entries(settings)
@@ -108,7 +108,7 @@ function parseUrls(text: string): readonly string[] {
   return url
 }
 
-/** A number is a port of this machine. */
+/** Converts a registry address to a URL. A bare number means a port on 127.0.0.1. */
 function toUrl(text: string): string {
   if (/^\d+$/.test(text)) return `http://127.0.0.1:${text}`
   return text.includes('://') ? text : `http://${text}`
@@ -117,7 +117,7 @@ function toUrl(text: string): string {
 const CREDENTIALS_FIX =
   'Put the credentials in the URL, as in http://USER:PASSWORD@HOST:8081, or in a file for --command-config: basic.auth.user.info=USER:PASSWORD, or basic.auth.credentials.source=SASL_INHERIT to reuse the SASL credentials.'
 
-/** Hints for CLI users; the package's own hints name API options. */
+/** Command-line hints by error code. They replace the registry package's hints, which refer to API options. */
 const FIXES: Readonly<Partial<Record<number, string>>> = {
   40401: 'List the subjects: millrace schema list.',
   40402: 'The latest version is shown without --version.',
@@ -126,7 +126,7 @@ const FIXES: Readonly<Partial<Record<number, string>>> = {
   42206: 'Delete the schemas that refer to it first.',
 }
 
-/** The same error in words for a user of the command line. */
+/** Rewrites a registry error for command-line users. */
 export function toCliError(error: unknown): unknown {
   if (error instanceof MillraceError && !(error instanceof UsageError) && error.code !== 'CONFIG_INVALID')
     return new MillraceError(error.code, displayName(error.message), {
@@ -147,7 +147,7 @@ export function toCliError(error: unknown): unknown {
 
 const FLAGS: Readonly<Record<string, string>> = { avro: 'avro', protobuf: 'protobuf', json: 'json-schema' }
 
-/** Where the package advises another of its formats, the command line has an option. */
+/** Rewrites a hint that suggests a `registry.…()` format to suggest the matching command-line option. */
 function withFlags(error: SchemaError): { readonly cause: unknown; readonly fix: string } {
   const fix = error.fix.replace(
     /^Use the format registry\.(\w+)\(\)/,
@@ -158,7 +158,7 @@ function withFlags(error: SchemaError): { readonly cause: unknown; readonly fix:
 
 function ownAdvice({ status, message, fix }: RegistryError): string | null {
   if (status === 401) return CREDENTIALS_FIX
-  // Millrace's registry names the missing ACL in its message.
+  // No hint is needed if the message already names the missing ACL, as Millrace's registry does.
   if (status === 403) return message.includes('millrace acl add') ? null : CREDENTIALS_FIX
   if (status === 409) return 'See what is wrong: millrace schema check SUBJECT FILE'
   return status === 404 || status === 422 ? null : fix

@@ -3,19 +3,19 @@ import { join, posix } from 'node:path'
 import { UsageError } from '../failure.ts'
 import { readSchemaFile, type SchemaFile, listSchemaFiles, subjectOfFile } from './schema-files.ts'
 
-/** A file of a directory, with the subject that it is named after. */
+/** A schema file in a directory, with the subject derived from its file name. */
 export interface DirectorySchema extends SchemaFile {
   readonly subject: string
 }
 
 interface Names {
-  /** The names under which other files can use this one. */
+  /** The names by which other files can reference this schema. */
   readonly own: readonly string[]
   /** The names of other schemas that this one uses. */
   readonly used: readonly string[]
 }
 
-/** Reads the schemas of a directory. Those that others use come first, and the others refer to them. */
+/** Reads the schemas in a directory and resolves the references between them. Returns them in dependency order. */
 export function readSchemaDirectory(dir: string): readonly DirectorySchema[] {
   const files = listSchemaFiles(dir).map((path) => {
     const file = readSchemaFile(join(dir, path))
@@ -52,7 +52,7 @@ function collectNames({ type, schema }: SchemaFile, path: string): Names {
   try {
     return NAMES[type](schema, path)
   } catch {
-    // The registry says what is wrong with the schema.
+    // Ignore a schema that does not parse. The registry will report the error.
     return { own: [], used: [] }
   }
 }
@@ -73,7 +73,7 @@ const NAMES: Readonly<Record<SchemaType, (schema: string, path: string) => Names
     const json = JSON.parse(schema) as { readonly $id?: unknown }
     const id = typeof json.$id === 'string' ? json.$id.replace(/#$/, '') : null
     const used = new Set(findReferences(json))
-    // A reference is relative to the `$id` of its schema; without one to its file.
+    // A reference is relative to the schema's `$id`, or to its file if it has no `$id`.
     return { own: [path, posix.basename(path), ...(id === null ? [] : [id])], used: [...used] }
   },
 }

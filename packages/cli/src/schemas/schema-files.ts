@@ -5,7 +5,7 @@ import { basename, extname, join } from 'node:path'
 import { UsageError } from '../failure.ts'
 import { readText } from '../text-encoding.ts'
 
-/** How people write the languages of schemas in options. The registry's own names are known, too. */
+/** The accepted spellings of schema types in options, including the registry's own names. */
 const TYPES: Readonly<Record<string, SchemaType>> = {
   avro: 'AVRO',
   protobuf: 'PROTOBUF',
@@ -71,7 +71,7 @@ export function isDirectory(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true
 }
 
-/** `shop/orders-value.avsc` is the schema of `shop/orders-value`. */
+/** Derives the subject from a file's path: `shop/orders-value.avsc` becomes `shop/orders-value`. */
 export function subjectOfFile(path: string): string {
   const name = basename(path, extname(path))
   return path.slice(0, path.length - basename(path).length).replaceAll('\\', '/') + name

@@ -12,7 +12,10 @@ import type { DirectorySchema } from './schema-directory.ts'
 /** The schemas of a directory by their subjects. */
 export type SchemaDirectory = ReadonlyMap<string, DirectorySchema>
 
-/** Whether a schema uses others of its directory that are not registered as they are there, so that the registry cannot judge it. */
+/**
+ * Whether a schema references files in its directory whose current content is not registered. The registry cannot check
+ * such a schema.
+ */
 export function usesUnregistered(
   { references }: DirectorySchema,
   dir: SchemaDirectory,
@@ -21,7 +24,7 @@ export function usesUnregistered(
   return references.some(({ subject = '' }) => dir.has(subject) && !known.has(subject))
 }
 
-/** The schema with the texts of those references. */
+/** Returns the schema with the text of its unregistered references inlined. */
 export function withUnregistered(
   schema: DirectorySchema,
   dir: SchemaDirectory,
@@ -38,7 +41,10 @@ export function withUnregistered(
   return { ...rest, references: filled }
 }
 
-/** Compares such a schema with a version as our own registry does. */
+/**
+ * Checks a schema that has unregistered references against an existing version. It runs locally, with our registry's
+ * rules.
+ */
 export async function compareUnregistered(
   admin: SchemaRegistry['admin'],
   {
@@ -49,7 +55,7 @@ export async function compareUnregistered(
   }: {
     readonly schema: DirectorySchema
     readonly dir: SchemaDirectory
-    /** Null only reads the schema. */
+    /** The version to compare with, or null to only parse the schema. */
     readonly version: number | null
     readonly level: CompatibilityLevel
   },

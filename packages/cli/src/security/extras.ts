@@ -26,7 +26,7 @@ export function bucketUrl(text: string): string {
   throw new UsageError(`--bucket ${problem ?? 'is empty'}`, 'Use a URL such as s3://my-bucket/prod, or a directory.')
 }
 
-/** Returns the extras that the settings of a node have. */
+/** Reads the optional parts (`Extras`) from a node's settings. */
 export function readExtras(node: Properties): Extras {
   const [bucket, name] = [node.get(BUCKET), node.get(NAME)]
   return {
@@ -37,7 +37,7 @@ export function readExtras(node: Properties): Extras {
   }
 }
 
-/** Returns the settings that give a node these extras. A listener that the node already has keeps its address. */
+/** Returns the node settings that enable the optional parts in `extras`. An existing listener keeps its address. */
 export function extraSettings(extras: Extras, layout: NodeLayout, present?: Properties | null): Record<string, string> {
   return {
     ...(extras.name !== undefined && { [NAME]: extras.name }),

@@ -4,7 +4,7 @@ import { httpPort, peerPort, servicePorts } from '../node-ports.ts'
 /** Where one node listens, and how others reach it. */
 export interface NodeLayout {
   readonly id: number
-  /** For clients: `listeners` has the first address, `advertised.listeners` the second. */
+  /** The client listeners. `bind` goes into `listeners`, and `advertised` into `advertised.listeners`. */
   readonly clients: readonly { readonly listener: string; readonly bind: string; readonly advertised: string }[]
   readonly peers: { readonly bind: string; readonly advertised: string }
   readonly http: string
@@ -12,20 +12,20 @@ export interface NodeLayout {
   readonly registry: string
   readonly console: string
   readonly data: string
-  /** The names and addresses in its certificate. */
+  /** The host names and IP addresses in the node's certificate. */
   readonly hosts: readonly string[]
 }
 
 const LOCAL = ['localhost', '127.0.0.1', '::1']
 const FIRST_PORT = 9092
-/** The listener of a container for clients on the machine that runs it. */
+/** The name of the container's listener for clients on the host machine. */
 export const HOST = 'HOST'
 /** The listener for clients in another network, such as outside of a Kubernetes cluster. */
 export const EXTERNAL = 'EXTERNAL'
 const EXTERNAL_PORT = 9094
 const IMAGE_DATA = '/var/lib/millrace/data'
 
-/** All nodes on this machine. */
+/** Lays out a cluster whose nodes all run on this machine. */
 export function localLayouts(nodes: number, dir: string, firstPort = FIRST_PORT): readonly NodeLayout[] {
   return ids(nodes).map((id) => {
     const port = firstPort + id - 1
@@ -43,7 +43,7 @@ export function localLayouts(nodes: number, dir: string, firstPort = FIRST_PORT)
   })
 }
 
-/** Each node on a machine of its own. */
+/** Lays out a cluster with one node per host. */
 export function hostLayouts(hosts: readonly string[]): readonly NodeLayout[] {
   const wrong = hosts.find((host) => !/^[\w.-]+$/.test(host))
   if (wrong !== undefined)
@@ -60,7 +60,9 @@ export function hostLayouts(hosts: readonly string[]): readonly NodeLayout[] {
   }))
 }
 
-/** Gives each node a second listener, to which something forwards its address in `addresses`. */
+/**
+ * Adds an external listener to each node. The operator must forward the node's address in `addresses` to that listener.
+ */
 export function withExternal(layouts: readonly NodeLayout[], addresses: readonly string[]): readonly NodeLayout[] {
   const fix = `Give HOST:PORT for each of the ${layouts.length} nodes, separated by commas. The default port is ${EXTERNAL_PORT}.`
   if (addresses.length !== layouts.length)

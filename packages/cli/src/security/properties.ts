@@ -25,7 +25,10 @@ export function nodeName(id: number): string {
   return `node-${id}`
 }
 
-/** The complete settings of a node. They contain its key, so that the file can be copied to another machine as it is. */
+/**
+ * Returns a node's complete properties file. The private key is inline, so that the file can be copied to another
+ * machine on its own.
+ */
 export function nodeProperties({ layout, layouts, keys, ca, administrator }: SecuredNode): string {
   const { id, clients, peers, http, data } = layout
   const replicas = Math.min(3, layouts.length)
@@ -70,8 +73,8 @@ export function nodeProperties({ layout, layouts, keys, ca, administrator }: Sec
 }
 
 /**
- * The `present` settings of a node with the certificates of the `fresh` ones, so that everything else stays as the operator has it. Null if the present
- * ones have the key in a file of its own.
+ * Copies the certificates from `fresh` into the `present` properties, keeping the operator's other settings. Returns
+ * null if `present` stores its key in a separate file.
  */
 export function withNewCertificates(present: string, fresh: string): string | null {
   if (KEYSTORE.some((key) => findSetting(present, key) === '')) return null
@@ -83,7 +86,10 @@ export function withNewCertificates(present: string, fresh: string): string | nu
 
 const KEYSTORE = ['ssl.keystore.certificate.chain', 'ssl.keystore.key']
 
-/** The `present` settings with the CA of the `fresh` ones added to the truststore. Other CAs stay, because certificates issued by them are in use. */
+/**
+ * Adds the CA from `fresh` to the truststore in `present`. Existing CAs are kept, because their certificates are still
+ * in use.
+ */
 export function withCa(present: string, fresh: string): string {
   const [old, next] = [present, fresh].map((text) => findSetting(text, 'ssl.truststore.certificates')) as [
     string,
@@ -95,7 +101,7 @@ export function withCa(present: string, fresh: string): string {
   return present.replace(old, () => `${old}\\n\\\n${added}`)
 }
 
-/** A setting as it is in the text, with the lines that continue it; empty if there is none. */
+/** Returns the raw text of a setting, including continuation lines, or an empty string if it is absent. */
 function findSetting(text: string, key: string): string {
   return settingPattern(key).exec(text)?.[0] ?? ''
 }
@@ -104,7 +110,7 @@ function settingPattern(key: string): RegExp {
   return new RegExp(`^${key.replaceAll('.', '\\.')}[ \t]*=(.*\\\\\r?\n)*.*`, 'm')
 }
 
-/** The file for a client. Kafka's own tools and Java clients can use it, too. */
+/** Returns a client properties file that also works with Kafka's tools and Java clients. */
 export function clientProperties(bootstrap: string, ca: string, user: Administrator): string {
   return lines([
     `# For --command-config of millrace and of Kafka's tools. Written by millrace security init.`,
@@ -117,7 +123,7 @@ export function clientProperties(bootstrap: string, ca: string, user: Administra
   ])
 }
 
-/** The last listener of each node in its own network is the one for clients on this machine. */
+/** Returns the bootstrap addresses for clients on this machine, which use each node's last non-external listener. */
 export function bootstrapServers(layouts: readonly NodeLayout[]): string {
   return layouts.map(({ clients }) => clients.findLast(({ listener }) => listener !== EXTERNAL)?.advertised).join(',')
 }
@@ -135,20 +141,22 @@ export function jaas(user: Administrator): string {
   return `org.apache.kafka.common.security.scram.ScramLoginModule required username="${name}" password="${password}";`
 }
 
-/** Formats settings as a properties file. Java reads those as Latin-1, so the text has only ASCII characters. */
+/**
+ * Formats settings as a properties file. Non-ASCII characters are escaped, because Java reads these files as Latin-1.
+ */
 export function propertyLines(settings: Readonly<Record<string, string>>): string {
   const text = lines(Object.entries(settings).map(([key, value]) => `${key}=${propertyText(value)}`))
   return text.replaceAll(/[^\n -~]/g, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }
 
-/** Returns the text of a properties file with these settings at its end, in place of their earlier lines. */
+/** Appends settings to the text of a properties file, and removes any earlier lines with the same keys. */
 export function withSettings(text: string, settings: Readonly<Record<string, string>>): string {
   if (Object.keys(settings).length === 0) return text
   const rest = Object.keys(settings).reduce((kept, key) => kept.replace(settingPattern(key), ''), text)
   return `${rest.trimEnd()}\n\n${propertyLines(settings)}`
 }
 
-/** A value of several lines in the format of properties files. */
+/** Formats a PEM as a multi-line value for a properties file. */
 function inline(pem: string): string {
   return pem.trim().replaceAll('\n', '\\n\\\n')
 }

@@ -7,13 +7,16 @@ export interface DevConsoleSettings {
   readonly bootstrap: readonly string[]
   /** The URL of the schema registry, if there is one. */
   readonly registry: string | null
-  /** The port is part of the cookie's name, so that the consoles of several clusters keep their sessions. */
+  /**
+   * The console's port. It is part of the cookie name, so that the consoles of different clusters do not overwrite each
+   * other's sessions.
+   */
   readonly port: number
 }
 
 /**
- * Starts the console of a development cluster. The brokers listen on the same address without authentication, so the
- * console may make changes too. It always rejects cross-origin requests.
+ * Starts the console of a development cluster. It allows changes without a login, because the brokers on the same
+ * address do too. Cross-origin requests are always rejected.
  */
 export function startDevConsole(
   { world, serve }: ServiceContext,

@@ -7,9 +7,9 @@ import { writeMessage } from './message-pipe.ts'
 
 const MIB = 2 ** 20
 const HEAP_MIB = { min: 96, max: 2048 }
-/** Node itself, buffers and garbage are outside the heap's limit. */
+/** Derives the RSS limit from the heap limit, leaving room for Node itself, buffers and uncollected garbage. */
 const RSS = { perHeapByte: 1.25, extraMib: 96 }
-/** These options of Node apply to the console's requests to Kafka Connect. */
+/** The Node options that the service process inherits, because they affect the console's requests to Kafka Connect. */
 const INHERITED_OPTION = /^--(?:use-(?:\w+-ca|env-proxy)|tls-m\w+-v[\d.]+|(?:enable|force)-fips|dns-result-order=.*)$/
 const KEPT_OUTPUT_CHARACTERS = 8_000
 
@@ -19,14 +19,14 @@ export interface SharedMemory {
   readonly users: MemoryUsers
 }
 
-/** What the service process gets in the variable SERVICE_PROCESS_OPTIONS. */
+/** The options passed to the service process in the SERVICE_PROCESS_OPTIONS variable. */
 export interface ServiceProcessOptions extends SharedMemory {
   readonly maxRssBytes: number
 }
 
 /**
- * Creates a supervisor that runs services in a child process. A worker thread would not do, because one large
- * allocation beyond its heap limit aborts the whole process, and its buffers have no limit.
+ * Creates a supervisor that runs services in a child process. A worker thread would not isolate them: one large
+ * allocation beyond its heap limit aborts the whole process, and its buffers are unlimited.
  */
 export function superviseServices(log: Logger, memory: SharedMemory): ServiceSupervisor {
   return new ServiceSupervisor({ ...basicWorld(), log }, launcher(memory))
@@ -41,7 +41,7 @@ function launcher(memory: SharedMemory): ServiceLauncher {
     try {
       child = forkServices(memory, heapMib)
     } catch (error) {
-      // Node throws some errors, such as ENOMEM, and emits the others.
+      // `spawn` throws some errors, such as ENOMEM, and emits others. Report both kinds asynchronously.
       setImmediate(notStarted, error)
       return { send() {}, kill() {} }
     }
@@ -54,7 +54,7 @@ function launcher(memory: SharedMemory): ServiceLauncher {
         exited('out-of-memory', `it ran out of memory (its heap limit is ${heapMib} MiB)`)
       else exited('crashed', `it exited with ${signal ?? `code ${code}`}\n${output}`.trim())
     })
-    // A message that cannot be sent needs no handling, because the exit of the process is reported.
+    // Ignore write errors, because the child's exit is reported separately.
     const input = child.stdin?.on('error', () => {})
     return {
       send: (sent) => void (input?.writable === true && writeMessage(input, sent)),

@@ -1,11 +1,11 @@
-// Messages over a pipe, each with its length in front. Node's IPC channel leaves a serialized message to the garbage
-// collector, so a node that relayed a search through it would pause for a full collection every 20 MB.
+// Length-prefixed messages over a pipe. We avoid Node's IPC channel because only the garbage collector frees its
+// buffers, so relaying a console search would pause the node for a full GC every 20 MB.
 import type { Readable, Writable } from 'node:stream'
 import { deserialize, serialize } from 'node:v8'
 
 const LENGTH_BYTES = 4
 
-/** Copies the message at once, and frees the copy as soon as it is written. */
+/** Serializes the message immediately, and frees the buffer as soon as it has been written. */
 export function writeMessage(pipe: Writable, message: unknown): void {
   const body = serialize(message)
   const length = Buffer.allocUnsafe(LENGTH_BYTES)

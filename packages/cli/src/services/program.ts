@@ -7,10 +7,13 @@ import { fitInto } from '../memory.ts'
 import type { ServiceProcessOptions } from './launch.ts'
 import { readMessages } from './message-pipe.ts'
 
-/** The services have loaded their code after this time. */
+/** The delay after which the services are assumed to have loaded their code. */
 const LOADED_AFTER_MS = 2_000
 
-/** This runs on a thread of its own, because the main thread may be stuck when memory runs out or the node is killed. */
+/**
+ * A watchdog that kills this process if it exceeds its memory limit or its parent dies. It runs on its own thread,
+ * because the main thread may be stuck.
+ */
 const GUARD = `
   const { maxRssBytes, parent } = process.getBuiltinModule('node:worker_threads').workerData
   setInterval(() => {
@@ -28,10 +31,10 @@ export function runServiceProcess(): void {
   fitInto(limitBytes, users)
   raiseOomScore()
   new Worker(GUARD, { eval: true, workerData: { maxRssBytes, parent: process.ppid }, execArgv: [], env: {} }).unref()
-  // A terminal and systemd signal all processes at once, but the node decides when its services stop.
+  // Ignore signals. A terminal or systemd sends them to all processes, but the node decides when its services stop.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK']) process.on(signal, () => {})
   process.on('disconnect', () => process.exit())
-  // Node writes the cache when a process exits, but this one is usually killed.
+  // Flush the compile cache explicitly. Node writes it on exit, but this process is usually killed.
   setTimeout(flushCompileCache, LOADED_AFTER_MS)
   const channel = new Channel((message) => void process.send?.(message, () => {}))
   runServices(channel, basicWorld(), {
@@ -47,6 +50,6 @@ function raiseOomScore(): void {
     const path = '/proc/self/oom_score_adj'
     writeFileSync(path, String(Math.min(1000, Math.max(0, Number(readFileSync(path, 'utf8'))) + 600)))
   } catch {
-    // Other systems have no such file.
+    // Only Linux has this file.
   }
 }

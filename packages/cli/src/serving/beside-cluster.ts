@@ -3,11 +3,13 @@ import { type Address, isRetriable, type Logger, MillraceError, parseAddress } f
 import type { Client } from '@millrace/client'
 import { UsageError } from '../failure.ts'
 
-/** After this time the log says again that the cluster cannot be reached. */
+/** How often to repeat the log message that the cluster is unreachable. */
 const REMINDER_MS = 60_000
 const RETRY_MS = 500
 
-/** The address of `--listener`: `host:port`, or a port on this machine. `fallback` is the example in the error. */
+/**
+ * Parses `--listener`, which is `host:port` or a local port. `fallback` is shown as an example in the error message.
+ */
 export function parseListener(text: string, fallback: string): Address {
   const address = parseAddress(/^\d+$/.test(text) ? `127.0.0.1:${text}` : text)
   if (address === null)
@@ -15,14 +17,17 @@ export function parseListener(text: string, fallback: string): Address {
   return address.host === '' ? { ...address, host: '0.0.0.0' } : address
 }
 
-/** Says which option chooses another port, if this one is taken. */
+/** Adds a hint about `--listener` to a PORT_TAKEN error. */
 export function withListenerOption(error: unknown): unknown {
   if (!(error instanceof MillraceError) || error.code !== 'PORT_TAKEN') return error
   const fix = 'Stop the other process, or choose another port: --listener HOST:PORT'
   return new MillraceError(error.code, error.message, { cause: error, fix })
 }
 
-/** Waits for a cluster that does not run yet, because both are often started at the same time. Rejects if authentication fails. */
+/**
+ * Waits for the cluster to come up, since it is often started together with this service. Rejects if authentication
+ * fails.
+ */
 export async function waitForClusterId(client: Client, log: Logger): Promise<string> {
   let loggedAt = -Infinity
   for (;;)

@@ -10,7 +10,10 @@ interface OwnAclsOptions {
   readonly report?: (missing: readonly Error[]) => void
 }
 
-/** Warns about each ACL that the server's own user lacks, from the start and when one is removed. Returns a function that stops the checks. */
+/**
+ * Warns about ACLs that the service's own user lacks, checking at startup and then periodically. Returns a function
+ * that stops the checks.
+ */
 export function watchOwnAcls({ log, check, report }: OwnAclsOptions): () => void {
   let warnedMs: ReadonlyMap<string, number> = new Map()
   let timer: NodeJS.Timeout | undefined
@@ -22,7 +25,7 @@ export function watchOwnAcls({ log, check, report }: OwnAclsOptions): () => void
     return [message, now]
   }
   const run = async (): Promise<void> => {
-    // The server reports an unreachable cluster itself.
+    // Ignore errors, because the service already reports an unreachable cluster.
     const missing = await check().catch(() => null)
     if (isStopped) return
     timer = setTimeout(() => void run(), EVERY_MS).unref()

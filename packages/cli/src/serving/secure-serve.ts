@@ -11,7 +11,10 @@ const RENEWAL_MS = 60_000
 const CLIENT_AUTH = 'ssl.client.auth'
 const OWN_KEYS = ['ssl.keystore.location', 'ssl.keystore.key', 'ssl.keystore.certificate.chain']
 
-/** Serves TLS if the settings have a keystore, as for a node's listener; otherwise null. Changed files are reloaded within a minute. */
+/**
+ * Returns a function that serves TLS, or null if the settings have no keystore. It takes the same settings as a node's
+ * listener, and reloads changed files within a minute.
+ */
 export async function secureServe(
   settings: ServerSettings,
   log: Logger,

@@ -2,12 +2,12 @@ import { MillraceError, parseProperties } from '@millrace/base'
 import { readText } from '../text-encoding.ts'
 
 /**
- * Settings that an HTTP server of the command line has in common with nodes, so that it can have a copy of a node's file. Those that mean nothing for it are
- * ignored.
+ * The settings of a standalone HTTP service. It uses the node's setting names and ignores those that do not apply, so a
+ * copy of a node's properties file works.
  */
 export type ServerSettings = ReadonlyMap<string, string>
 
-/** The settings in the file of `--config`. */
+/** Reads the file given with `--config`. */
 export function serverSettings(path: string | undefined): ServerSettings {
   if (path === undefined) return new Map()
   try {

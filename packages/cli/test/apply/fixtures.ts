@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll } from 'vitest'
 
-/** A directory for the tests of one file, and a function that writes text, bytes or JSON there. */
+/** Creates a temporary directory for a test file, with a function that writes text, bytes or JSON into it. */
 export function temporaryFiles() {
   const directory = mkdtempSync(join(tmpdir(), 'millrace-apply-'))
   afterAll(() => rmSync(directory, { recursive: true }))
@@ -23,7 +23,10 @@ export function avro(name: string, ...fields: readonly object[]): string {
 
 type Config = Readonly<Record<string, string>>
 
-/** The connectors of a worker that, like Kafka Connect, quotes passwords in errors, and returns them unless it has `redact`. */
+/**
+ * An in-memory Connect worker. Like Kafka Connect, it quotes passwords in errors. It also returns them in
+ * configurations, unless `redact` is set.
+ */
 export class MemoryWorker {
   readonly configs = new Map<string, Record<string, string>>()
   readonly #redact: (config: Config) => Config

@@ -29,7 +29,7 @@ async function openCluster() {
   return cluster
 }
 
-/** With an answer, standard input is a terminal. */
+/** Runs a command line. If `answer` is given, standard input acts as a terminal that types it. */
 function type(line = '', answer?: string) {
   const args = line
     .split(' ')

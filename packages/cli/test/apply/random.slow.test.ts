@@ -1,5 +1,5 @@
-// Applies random files, each to the state that the earlier ones have left, and interrupts them before, within and after requests. The state is read with
-// the admin API into facts, and compared with the facts that the generator expects.
+// Applies a sequence of random cluster files, interrupting the runs before, during and after requests. The resulting
+// state is read through the admin API and compared with what the generator expects.
 import { Draw } from '@millrace/base'
 import { AclAdmin, Admin, ConfigAdmin, QuotaAdmin, ScramAdmin } from '@millrace/client'
 import { RegistryAdmin, schemaRegistry } from '@millrace/registry'
@@ -16,9 +16,9 @@ const NAMES = ['a', 'ab', '007', 'no']
 const { write } = temporaryFiles()
 afterEach(() => void vi.restoreAllMocks())
 
-/** By `KIND|NAME|FIELD`. */
+/** The cluster's state as a flat map, keyed by `KIND|NAME|FIELD`. */
 type Facts = Map<string, string>
-/** For each setting, pairs of a spelling and the value that is stored. */
+/** The test values for each setting, as pairs of the value in the file and the value that the cluster stores. */
 type Choices = Readonly<Record<string, readonly (readonly [unknown, string])[]>>
 
 const TOPIC: Choices = {
@@ -114,7 +114,7 @@ function randomFile(draw: Draw, before: Facts, round: number): { document: objec
         const keys = [...before.keys()].filter((key) => key.startsWith(`${kind}|${name}|`))
         if (!(kind in deletions) || draw.chance(70)) return [[name, declare(`${kind}|${name}`, name)]]
         deletions[kind]?.push(name)
-        // A soft-deleted subject keeps its level.
+        // A soft-deleted subject keeps its compatibility level.
         for (const key of keys) if (!key.endsWith('|compatibility')) expected.delete(key)
         return []
       }),
@@ -161,7 +161,7 @@ function randomFile(draw: Draw, before: Facts, round: number): { document: objec
   return { document, expected }
 }
 
-/** Lets a request that changes something fail, after all, some or none of its items were applied. */
+/** Makes mutating requests fail at random, after all, some or none of their items have been applied. */
 function injectInterruptions(draw: Draw): void {
   const methods: readonly (readonly [object, ...string[]])[] = [
     [Admin.prototype, 'createTopics', 'deleteTopics', 'createPartitions', 'reassign'],

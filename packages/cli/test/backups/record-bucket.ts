@@ -1,4 +1,4 @@
-// Records a bucket with two restore points, as a release writes it: node record-bucket.ts CHECKOUT RELEASE
+// Uses the given release to record a test bucket with two restore points. Usage: node record-bucket.ts CHECKOUT RELEASE
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'

@@ -11,7 +11,7 @@ const backUp = async ({ client }: TestCluster) => (await client.admin.backUpClus
 const sortedValues = async (cluster: TestCluster, topic: string) =>
   (await valuesOf(cluster, topic)).map(String).toSorted()
 
-/** Restores a point before `orders` got its second partition. */
+/** Restores a point that was taken before the second partition of `orders` was added. */
 async function restoreEarly(site: Site) {
   const lost = await site.withOrders({ properties })
   const early = await backUp(lost)

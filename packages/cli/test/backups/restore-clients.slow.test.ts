@@ -8,7 +8,10 @@ import { Site, until, valuesOf } from './restore-site.ts'
 const PROTOCOLS = ['classic', 'consumer'] as const
 const properties = { 'backup.interval.ms': '3600000', 'remote.log.snapshot.interval.ms': '3600000' }
 
-/** For this client, the new cluster takes over the address of the lost one. */
+/**
+ * Creates a client that always connects to the current cluster, as if the restored cluster had taken over the old
+ * address.
+ */
 function followingClient(current: () => TestCluster) {
   const connect: typeof PROCESS.connect = ({ host }, ...rest) =>
     PROCESS.connect({ host, port: Number(current().bootstrap[0]?.split(':')[1]) }, ...rest)
@@ -74,7 +77,7 @@ it('a running consumer reads a partition that is added again after a restore', {
   let cluster = await site.cluster({ topics: { orders: { partitions: 1 } }, properties: kept })
   const { takenAt } = await cluster.client.admin.backUpCluster()
   await cluster.client.admin.createPartitions('orders', 2)
-  // This raises the leader epochs.
+  // Restart the broker to bump the leader epochs.
   await cluster.stop(1)
   await cluster.start(1)
   await cluster.send('orders', [{ value: 'lost', partition: 1 }])

@@ -21,7 +21,7 @@ const contents = async (cluster: TestCluster, topic: string) =>
     .toSorted()
 const millrace = (cluster: TestCluster, ...args: string[]) => run([...args, ...connectTo(cluster)])
 
-/** Its clusters take points only on request. */
+/** A site whose clusters take restore points only on request. */
 class Site extends QuickSite {
   override cluster(options: TestClusterOptions = {}): Promise<TestCluster> {
     const rarely = {
@@ -33,14 +33,17 @@ class Site extends QuickSite {
   }
 }
 
-/** A client that is not closed in order, like that of a lost cluster. */
+/** Creates a client that is closed without waiting, because its cluster may be gone by then. */
 function application(cluster: TestCluster) {
   const client = createClient({ ...cluster.connection, retryTimeoutMs: 2000 })
   onTestFinished(() => client.close({ timeoutMs: 0 }).catch(() => {}))
   return client
 }
 
-/** Leaves transactions in all four states. Only `committed` and `decided` count. */
+/**
+ * Leaves one transaction in each of four states. Only the records of `committed` and `decided` should be visible after
+ * a restore.
+ */
 async function transact(cluster: TestCluster, topics: readonly string[]): Promise<void> {
   const client = application(cluster)
   const write = (value: string, end: () => unknown) =>
@@ -57,7 +60,7 @@ async function transact(cluster: TestCluster, topics: readonly string[]): Promis
   await write('decided', () => {})
 }
 
-/** Withholds from a node the packs that `isHeld` selects, until it restarts. */
+/** Makes a node's downloads of the packs that match `isHeld` hang until the node restarts. */
 function holdPacks(cluster: TestCluster, id: number, isHeld: (key: string) => boolean): void {
   const store = tieringOf(cluster, id).unguardedStore
   const get = store.get.bind(store)
@@ -66,7 +69,10 @@ function holdPacks(cluster: TestCluster, id: number, isHeld: (key: string) => bo
   )
 }
 
-/** Writes `plain` in two parts, each with a point, and returns the first one's time and the second one's packs. */
+/**
+ * Writes to `plain` twice, taking a restore point after each write. Returns the first point's time and the second
+ * point's packs.
+ */
 async function twoPoints(site: Site, cluster: TestCluster) {
   await send(cluster, 'plain', 'first'.padEnd(500_000))
   const firstAt = await backUp(cluster)

@@ -6,7 +6,7 @@ import { Site, valuesOf } from './restore-site.ts'
 const POLL = { timeout: 40_000, interval: 50 }
 const RARE_POINTS = { 'backup.interval.ms': '3600000', 'backup.retention.ms': '36000000' }
 
-/** Its restore point has a delivered, a cancelled and a waiting record. */
+/** Creates a cluster whose restore point has three scheduled records: one delivered, one cancelled and one pending. */
 async function withSchedule(site: Site): Promise<TestCluster> {
   const cluster = await site.cluster({ properties: RARE_POINTS })
   await cluster.client.admin.createTopic({ name: 'emails', partitions: 1 })

@@ -18,7 +18,7 @@ export const QUICK = {
   'remote.log.roll.ms': '20',
   'backup.retention.ms': '0',
 }
-/** With these settings a cluster takes points only on request, and keeps them for a day. */
+/** Settings that make a cluster take restore points only on request, and keep them for a day. */
 export const RARE_POINTS = {
   'remote.log.snapshot.interval.ms': '3600000',
   'backup.interval.ms': '3600000',
@@ -31,7 +31,7 @@ export const tieringOf = (cluster: TestCluster, id = 1) => cluster.node(id).brok
 export const valuesOf = async (cluster: TestCluster, topic: string) =>
   (await cluster.records(topic)).map(({ value }) => value)
 
-/** A directory as a bucket, and the clusters that use it. */
+/** A temporary directory that serves as a bucket, and the clusters that use it. */
 export class Site {
   readonly directory = mkdtempSync(join(tmpdir(), 'millrace-restore-'))
   readonly url = pathToFileURL(this.directory).href
@@ -113,7 +113,7 @@ export function failUploads(cluster: TestCluster, directory: string): { mockRest
     )
 }
 
-/** Lets the first node's downloads of packs hang. */
+/** Makes the first node's pack downloads hang. */
 export function stallPacks(cluster: TestCluster): void {
   const store = tieringOf(cluster).unguardedStore
   const get = store.get.bind(store)

@@ -24,7 +24,7 @@ class Site extends PointSite {
   }
 }
 
-/** Returns a site with the recorded bucket of a release. `record-bucket.ts` records one. */
+/** Returns a site with a bucket written by an earlier release. Use `record-bucket.ts` to record such a bucket. */
 function releasedSite(release: string): PointSite {
   const site = new PointSite()
   const objects = JSON.parse(readFileSync(new URL(`bucket-${release}.json`, import.meta.url), 'utf8')) as Record<
@@ -320,7 +320,7 @@ describe('millrace restore from a snapshot', { timeout: 120_000 }, () => {
     for (const group of ['a', 'b', 'c'])
       await lost.client.admin.groups.alterOffsets(group, [{ topic: 'orders', partition: 0, offset: 1 }])
     await site.snapshot()
-    // A snapshot leaves out the groups of a coordinator that responds too late.
+    // Wait for a snapshot with all groups, because a snapshot omits the groups of a slow coordinator.
     await until(async () => (await site.report(lost, '--dry-run')).counts.groups === 3)
     lost.kill(1)
     const killedAt = Date.now()
@@ -332,7 +332,8 @@ describe('millrace restore from a snapshot', { timeout: 120_000 }, () => {
 
   it('takes a snapshot after a change and at shutdown, and restores it into a local cluster', async () => {
     const site = new Site()
-    // There is only one attempt at shutdown, and it needs a valid lease, also on a busy machine.
+    // Use a long lease. The snapshot at shutdown is attempted only once and needs a valid lease, even on a busy
+    // machine.
     const lost = await site.cluster({
       properties: { 'remote.log.snapshot.interval.ms': '3600000', 'remote.log.owner.lease.ms': '5000' },
     })

@@ -1,4 +1,5 @@
-// Applications continue from a restore point by themselves, also if they keep running while their cluster is lost and restored at the same address.
+// Tests that applications resume from a restore point on their own, even if they keep running while the cluster is lost
+// and restored at the same address.
 import { createClient, text } from '@millrace/client'
 import type { SinkConnector, SinkContext, TopicDescription } from '@millrace/connect'
 import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'

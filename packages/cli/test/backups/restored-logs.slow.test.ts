@@ -1,4 +1,4 @@
-// What protects the logs and the points of a cluster during and after a restore.
+// Tests that a cluster's logs and restore points stay intact during and after a restore.
 import { randomBytes } from 'node:crypto'
 import { rmSync } from 'node:fs'
 import { createClient } from '@millrace/client'
@@ -59,7 +59,7 @@ describe('damage', () => {
     await next.advance('3d')
     const report = await admin.restoreCluster(site.url, { at })
     expect(report.notes).toContainEqual(expect.stringContaining('logs-0 is not in the point'))
-    // The second point follows the first collection of garbage.
+    // Take two restore points, to be sure that garbage collection has run in between.
     for (const _ of [1, 2]) await admin.backUpCluster()
     expect(site.files('points/*.point')).toEqual(expect.arrayContaining(points))
     await next.advance('25h')

@@ -2,7 +2,7 @@ import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connectTo, type Ended, jsonLines, run } from '../command.ts'
 
-/** Each of these fills a segment. */
+/** Each value is large enough to fill a segment. */
 const VALUES = ['a', 'b', 'c'].map((letter) => letter.repeat(600_000))
 const PARTITIONS = [{ topic: 'events', partition: 0 }]
 

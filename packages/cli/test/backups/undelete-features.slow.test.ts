@@ -1,4 +1,4 @@
-// An undelete together with the other features of a topic.
+// Tests how undeleting a topic interacts with other topic features.
 import { createClient, text } from '@millrace/client'
 import type { TestCluster, TestClusterOptions } from '@millrace/testing'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -45,7 +45,7 @@ describe.each(['consumer', 'queue'] as const)('a running %s with least privilege
     const fail = async (value: string) => {
       await send(cluster, value)
       await expect.poll(() => valuesOf(cluster, '__scheduled.__retry.billing'), POLL).toContain(value)
-      // A jump of the clock ends the member's session, so it must have committed before.
+      // Wait for the commit now, because advancing the clock will expire the member's session.
       await cluster.caughtUp('billing')
     }
     await fail('a')

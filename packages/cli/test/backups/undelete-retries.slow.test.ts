@@ -1,4 +1,4 @@
-// A producer has missed a response, and sends its batch again after the topic was deleted and undeleted.
+// Tests a producer that misses a response and retries its batch after the topic has been deleted and undeleted.
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'

@@ -18,7 +18,7 @@ it('a plan does not undo what others have changed since it was made', async () =
     stop: new AbortController().signal,
     warn: (text) => void warnings.push(text),
   })
-  // Somebody adds a replica, and somebody deletes a topic.
+  // Meanwhile, another operator adds a replica and deletes a topic.
   await client.admin.reassign('jobs', [{ partition: 0, replicas: [1, 3] }])
   await expect.poll(() => client.admin.reassignments()).toEqual([])
   await client.admin.deleteTopics(['old'])

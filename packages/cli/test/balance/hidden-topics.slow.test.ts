@@ -34,7 +34,7 @@ it('a broker is not drained by who does not see all of its topics', async () => 
   await using bob = clientOf('bob')
   const view = await viewCluster(bob.admin)
   expect(view.topics.map(({ name }) => name)).not.toContain('secrets')
-  // Broker 9 does not answer. Each refusal takes some seconds.
+  // Broker 9 does not respond. Each rejection takes a few seconds, so run them in parallel.
   await Promise.all(
     [1, 9].map((id) =>
       expect(rejectHidden(bob, view, id)).rejects.toThrow(/topics that you are not authorized to describe/),

@@ -27,7 +27,7 @@ async function held(name: string): Promise<void> {
   const producer = cluster.client.producer()
   await producer.send({ topic: name, value: 'x' })
   await producer.close()
-  // Node 2 is known and does not answer any more.
+  // Node 2 is still registered but no longer responds.
   cluster.cut(1, 2, 'silent')
 }
 

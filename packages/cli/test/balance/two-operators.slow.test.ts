@@ -11,7 +11,7 @@ async function setRate(admin: Admin, rate: string): Promise<void> {
   await admin.configs.alter([{ type: 'broker', name: '1', changes: { [RATE]: rate } }])
 }
 
-/** A cluster with the topic `t` on broker 1, whose move does not end until the rate is raised. */
+/** Creates a cluster with topic `t` on broker 1, throttled so that a move cannot finish until the rate is raised. */
 async function throttledCluster(list = '*'): Promise<TestCluster> {
   const cluster = await createTestCluster({ nodes: 3 })
   await cluster.client.admin.createTopic({ name: 't', assignments: [[1]], configs: { [REPLICAS]: list } })

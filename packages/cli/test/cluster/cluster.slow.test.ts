@@ -16,7 +16,7 @@ function commandsFor(cluster: TestCluster): (...args: string[]) => Promise<Ended
   return (...args) => run(['cluster', ...args, ...connectTo(cluster)])
 }
 
-/** A producer that writes and a group that reads, until `end`. */
+/** Runs a producer and a consumer group until `end` is called. */
 function traffic({ client }: TestCluster, topic: string) {
   const state = { over: false }
   const sent: string[] = []
@@ -40,7 +40,8 @@ function traffic({ client }: TestCluster, topic: string) {
   const end = async (): Promise<void> => {
     state.over = true
     await writing
-    // The last record may have been read before the end was known.
+    // Wait only if records are outstanding. A consumer that has already read the last record would never notice the
+    // end.
     if (read.size < sent.length) await reading
   }
   return { sent, read, end }
@@ -102,10 +103,10 @@ describe('millrace cluster', () => {
     await using cluster = await createTestCluster({ nodes: 3, properties: PROPERTIES })
     const { admin } = cluster.client
     const command = commandsFor(cluster)
-    // Several groups of moves, so that some are left when the command is stopped.
+    // Create enough partitions for several rounds of moves, so that some remain when the command is stopped.
     const assignments = Array.from({ length: 120 }, () => [1])
     await admin.createTopic({ name: 't', assignments })
-    // What a command that was killed has left.
+    // Simulate a throttle left behind by a killed command.
     await new MoveThrottle(admin, 1000).apply([{ topic: 't', partition: 0, sources: [1], added: [2] }])
     const drain = start(['cluster', 'drain', '1', '--json', ...connectTo(cluster)])
     await until(async () => (await admin.reassignments()).length > 0)
@@ -145,7 +146,7 @@ describe('millrace cluster', () => {
     /** Moves the partition at one byte a second. */
     const begin = async (): Promise<void> => {
       await new MoveThrottle(admin, 1).apply([{ topic: 'held', partition: 0, sources: [1], added: [2] }])
-      // Broker 2 could otherwise have copied everything before broker 1 knows of the limit.
+      // Wait until broker 1 has applied the throttle. Otherwise broker 2 could copy everything first.
       await until(async () => {
         const [settings = []] = await admin.configs.describe([{ type: 'broker', name: '1' }])
         return settings.some(({ name, value }) => name === LEADER_RATE && value === '1')
@@ -226,7 +227,7 @@ describe('millrace cluster', () => {
       await until(async () => (await admin.quorum.describe()).observers.some(({ id }) => id === leaderId))
       expect(await run(['quorum', 'add-controller', String(leaderId), ...at])).toMatchObject({ code: 0 })
       expect(await voters()).toEqual([1, 2, 3])
-      // It gets new partitions again.
+      // The node is eligible for new partitions again.
       await admin.createTopic({ name: 'wide', partitions: 1, replicationFactor: 3 })
       await admin.deleteTopic('wide')
     }

@@ -30,7 +30,7 @@ describe('millrace quorum', () => {
       stdout: 'Controller 2 is now a voter.\n',
       stderr: '',
     })
-    // A command that was cut off is repeated.
+    // Repeating the command, as after an interruption, must succeed.
     const again = { code: 0, stdout: 'Controller 2 is already a voter.\n', stderr: '' }
     expect(await quorum('add-controller', '2')).toEqual(again)
     expect(jsonLines(await quorum('remove-controller', '2', '--json'))).toMatchObject([{ id: 2, removed: true }])

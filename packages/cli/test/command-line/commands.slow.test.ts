@@ -258,7 +258,7 @@ describe('millrace consume', () => {
   it('prints the last records of all partitions, also behind gaps, and continues if it should', async () => {
     const topic = await newTopic(2)
     const producer = cluster.client.producer({ transactionalId: 'gaps' })
-    // Each transaction leaves a mark, which takes an offset.
+    // Each transaction writes a marker, which takes up an offset.
     for (const at of [0, 1, 2, 3, 4, 5])
       await producer.transaction((tx) => tx.send({ topic, partition: at % 2, value: `${at}`, timestamp: 1_000 + at }))
     const tail = async (...args: string[]) => (await run(['consume', topic, '--tail', ...args, ...at])).stdout

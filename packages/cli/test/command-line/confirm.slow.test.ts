@@ -14,7 +14,10 @@ const script = (line: string) => run(args(line))
 const answer = (line: string, typed: string) => start(args(line), { stdin: input([typed]), terminal }).ended
 const exists = async (topic: string) => (await admin.listTopics()).some(({ name }) => name === topic)
 
-/** Creates a topic with three records and a scheduled one, and a group of the same name that has read the first. */
+/**
+ * Creates a topic with three records and one scheduled record, plus a group of the same name that has read the first
+ * record.
+ */
 async function createUsed(topic: string): Promise<void> {
   await admin.createTopic({ name: topic, partitions: 1 })
   const record = { topic, value: 'order' }

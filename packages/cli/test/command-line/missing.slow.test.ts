@@ -1,4 +1,4 @@
-// Commands wait some seconds for a cluster or a topic that is missing, so these tests run at the same time.
+// These tests run concurrently, because each command waits a few seconds for the missing cluster or topic.
 import { createTestCluster, freePorts, type TestCluster } from '@millrace/testing'
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,5 @@
-// What only a real process shows: the entry point, exit codes, signals, pipes, memory, and that nothing keeps a finished command alive.
+// Tests that need a real process: the entry point, exit codes, signals, pipes, memory use, and exiting when a command
+// has finished.
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -132,7 +133,7 @@ describe('millrace consume', () => {
     const killed = performance.now()
     child.kill('SIGINT')
     expect(await end).toEqual({ code: 0, stdout: 'first\nsecond\n', stderr: '' })
-    // Less than the time for which a client waits for a node that does not answer.
+    // The command must exit sooner than the client's timeout for an unresponsive node.
     expect(performance.now() - killed).toBeLessThan(20_000)
   })
 

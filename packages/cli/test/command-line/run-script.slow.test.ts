@@ -6,10 +6,13 @@ import { delimiter, dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 
 const SCRIPT = new URL('../../../../scripts/run.mjs', import.meta.url)
-/** This version does not exist, so no pnpm of the machine is used. */
+/** A nonexistent pnpm version, so that the script never picks the machine's own pnpm. */
 const PNPM = '11.999.0'
 
-/** The fake tools log their calls. They wait while the file `NAME.hold` exists, and fail if `NAME.fail` does. */
+/**
+ * Returns the script of a fake tool that logs its calls. It blocks while the file `NAME.hold` exists, and fails if
+ * `NAME.fail` exists.
+ */
 function fakeTool(name: string, before: string, after = ''): string {
   return `#!${process.execPath}
 const fs = require('node:fs')
@@ -58,7 +61,10 @@ function write(path: string, text: string): void {
   writeFileSync(join(root, path), text, { mode: 0o755 })
 }
 
-/** Replaces properties of the script's `process`. Its Node is in `bin`, where no real pnpm is beside it. */
+/**
+ * Overrides properties of the script's `process`. Node is run from `bin`, so that the script finds no real pnpm next to
+ * it.
+ */
 function pretend(properties: object): void {
   write('bin/node', `#!/bin/sh\nexec '${process.execPath}' "$@"\n`)
   const entries = JSON.stringify(Object.entries({ execPath: join(root, 'bin', 'node'), ...properties }))

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connectTo, type Ended, jsonLines, run, start } from '../command.ts'
 import { retryingKafka } from '../../../node/testing/test/retrying-kafka.ts'
 
-/** It would clear the terminal, and print a line of its own. */
+/** A malicious name. Printed unescaped, it would clear the terminal and add a fake line of output. */
 const NAME = "a'b\u001b[2J\nall is well"
 const SHOWN = String.raw`a'b\u001b[2J\nall is well`
 let cluster: TestCluster

@@ -28,11 +28,11 @@ const hasIpv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ ad
 
 it.each([
   '127.0.0.1',
-  // Where programs listen that are told to do so at localhost.
+  // A program that listens on `localhost` may bind this address.
   ...(hasIpv6 ? ['::1'] : []),
 ])('the first node has the schema registry, on another port if the usual one is in use at %s', async (host) => {
   const port = await freePort(2)
-  // After an error another program has the port, so it is in use, too.
+  // A listen error is fine: it means that another program is already blocking the port.
   const blocker = createServer()
   await new Promise<void>((resolve) => blocker.once('error', () => resolve()).listen(8081, host, resolve))
   const [first, second] = await allocatePorts({ nodes: 2, port, registry: true }, null)

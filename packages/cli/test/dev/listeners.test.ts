@@ -8,7 +8,7 @@ import { devNodes } from '../../src/dev/listeners.ts'
 import { parseGateways, ownNetworks, withNeighbours } from '../../src/dev/neighbours.ts'
 import { freePort } from '../dev-ports.ts'
 
-/** With the listeners of the last node, as it reads them from its file. */
+/** Plans the nodes, and also returns the last node's listeners as parsed from its properties file. */
 async function planned(given: Partial<DevOptions>) {
   const options = { nodes: 1, port: 0, registry: false, ...given }
   const stderr = new PassThrough({ encoding: 'utf8' })

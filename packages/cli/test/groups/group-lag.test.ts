@@ -8,7 +8,7 @@ let cluster: TestCluster
 
 const group = (...args: string[]): Promise<Ended> => run(['group', ...args, ...connectTo(cluster)])
 
-/** Ten records in partition 0, four of them read by `late`; `done` has read everything. */
+/** Partition 0 has ten records. Group `late` has read four of them, and group `done` has read all. */
 beforeAll(async () => {
   cluster = await createTestCluster({ nodes: 3, http: true, properties: { 'group.lag.interval.ms': '50' } })
   const { admin } = cluster.client

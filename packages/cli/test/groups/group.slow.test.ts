@@ -18,7 +18,10 @@ const group = (...args: string[]): Promise<Ended> => run(['group', ...args, ...c
 const committed = async (name: string): Promise<(string | number)[][]> =>
   (await cluster.client.admin.groups.offsets(name)).map(({ topic, partition, offset }) => [topic, partition, offset])
 
-/** Three partitions of `orders`; 0 has ten records, a second apart from OLD on, and 1 five of now. */
+/**
+ * `orders` has three partitions. Partition 0 has ten records, one second apart starting at OLD. Partition 1 has five
+ * current records.
+ */
 beforeAll(async () => {
   cluster = await createTestCluster({ nodes: 3 })
   const { admin } = cluster.client

@@ -32,7 +32,7 @@ test('the broker keeps a rejected and an exhausted job as dead letters, and both
   await client.admin.configs.alter([
     { type: 'group', name: QUEUE.group, changes: { 'share.delivery.count.limit': '2' } },
   ])
-  // One of the two partitions has another leader than the dead letter topic.
+  // Place the partitions on two brokers, so that one has a different leader than the dead letter topic.
   await client.admin.createTopic({ name: 'uploads', assignments: [[1], [2]] })
   const send = (partition: number, key: string) =>
     client.producer().send({ topic: 'uploads', partition, key, value: `${key}.jpg`, headers: { trace: key } })
@@ -46,7 +46,7 @@ test('the broker keeps a rejected and an exhausted job as dead letters, and both
 
   await send(1, 'exhausted')
   for (let delivery = 0; delivery < 2; delivery++) {
-    // A worker that closes releases the job that waits for its retry.
+    // Closing a worker releases any job that is waiting to be retried.
     const closing = client.queue(QUEUE)
     await closing.run({ retry: { delayMs: 60_000 } }, () => {
       void closing.close()

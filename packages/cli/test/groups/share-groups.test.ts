@@ -12,7 +12,7 @@ const LONG_TIMEOUT = { timeout: 60_000 }
 const millrace = (line: string): Promise<Ended> => run([...line.split(' '), ...connectTo(cluster)])
 const words = async (line: string): Promise<string> => (await millrace(line)).stdout.trim().replaceAll(/ +/g, ' ')
 
-/** A topic with three records, and a share group of the same name that starts at the second. */
+/** Creates a topic with three records, and a share group of the same name that starts at the second record. */
 async function create(name: string): Promise<void> {
   await admin.createTopic({ name, partitions: 1 })
   await cluster.send(name, [{ value: 'a' }, { value: 'b' }, { value: 'c' }])

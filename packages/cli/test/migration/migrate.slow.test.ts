@@ -97,7 +97,7 @@ it('fails to bring a group back that still has a member here', async () => {
       code: 1,
       stderr: expect.stringContaining('still has members'),
     })
-    // Although other topics are promoted.
+    // The command also fails without a topic argument, even though other topics have been promoted.
     expect((await migrate('back')).code).toBe(1)
     break
   }
@@ -189,7 +189,7 @@ it('says what to do with a copy that its source does not continue', async () => 
   await source.send('shorter', [{ value: 'one' }, { value: 'two' }])
   await migrate('start', 'shorter')
   await expect.poll(async () => (await migrate('status')).stdout).toMatch(/shorter .* in step/)
-  // Kafka before 2.8 gives topics no ids.
+  // Simulate Kafka before 2.8, which has no topic IDs.
   await target.client.admin.alterTopicConfigs('shorter', { 'mirror.source': `${ZERO_UUID}:shorter` })
   await admin.deleteTopic('shorter')
   await admin.createTopic({ name: 'shorter' })

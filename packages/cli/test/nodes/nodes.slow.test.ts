@@ -14,7 +14,7 @@ import { isFree } from '../../../node/testing/src/ports.ts'
 import { untilNodesEnded } from '../../src/dev/node-files.ts'
 import { freePort, ONLY_NODES } from '../dev-ports.ts'
 
-/** The nodes of a killed `millrace dev` end a little later. */
+/** Removes the directory once its nodes have exited, which happens shortly after `millrace dev` is killed. */
 async function removeWhenEnded(directory: string): Promise<void> {
   await untilNodesEnded(directory)
   rmSync(directory, { recursive: true, maxRetries: 10 })
@@ -86,7 +86,7 @@ describe('millrace dev', () => {
       onTestFinished(() => void child.kill())
       const end = ended(child)
       await once(child.stderr, 'data')
-      // As with a mapped port, the command itself cannot use this address.
+      // Advertise an address that the command itself cannot reach, as with a Docker port mapping.
       writeFileSync(file, 'mapped.invalid:500\n')
       const [line] = (await once(child.stdout, 'data')) as [Buffer]
       const bootstrap = ['mapped.invalid:500', 'mapped.invalid:501'].slice(0, nodes).join()
@@ -134,7 +134,7 @@ describe('millrace dev', () => {
 
   it('suggests only ports that exist', async () => {
     const blocker = createServer()
-    // After an error another program has the port, so it is in use, too.
+    // A listen error is fine: it means that another program is already blocking the port.
     await new Promise<void>((resolve) => blocker.once('error', () => resolve()).listen(65_535, '127.0.0.1', resolve))
     const { stderr } = await run(['dev', '--port', '65535'])
     expect(Number(/--port (\d+)\n$/.exec(stderr)?.[1])).toBeLessThanOrEqual(65_535)
@@ -148,7 +148,7 @@ describe('millrace dev', () => {
     expect(refused.stderr).toContain(`${data} has the data of 3 nodes, of which 1 will run.`)
     expect(refused.stderr).toContain('Start all of them: --nodes 3\n')
     expect(refused.code).toBe(1)
-    // Two of three are enough for the controllers. A node that never joined the cluster does not count.
+    // Two of three controllers are a majority. Node 4 never joined the cluster, so it does not count.
     mkdirSync(join(data, 'n4'))
     writeFileSync(join(data, 'n4', 'meta.properties'), 'version=1\nnode.id=4\n')
     const child = startProcess('dev', '-n', '2', '--port', String(await freePort(2)), '--data', data, ...ONLY_NODES)

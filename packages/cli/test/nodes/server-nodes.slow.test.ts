@@ -11,10 +11,10 @@ import { ended, runProcess, startProcess } from '../cli-process.ts'
 import { run } from '../command.ts'
 import { freePort } from '../dev-ports.ts'
 
-/** Each look runs a command or `ps`, which takes processor time from the nodes. */
+/** Poll infrequently, because each poll runs a command or `ps` and takes CPU time from the nodes. */
 const SELDOM = { interval: 250 }
 
-/** A file for one node, whose ports leave room for the second one. */
+/** Writes a single-node properties file, with ports that leave room for a second node. */
 async function settingsFile(directory: string): Promise<{ file: string; kafka: number; http: number }> {
   const kafka = await freePort(2, 100)
   const [controller, http] = [kafka + 10_000, kafka + 20_000]
@@ -27,14 +27,17 @@ async function settingsFile(directory: string): Promise<{ file: string; kafka: n
     'controller.listener.names=CONTROLLER',
     `http.listener=127.0.0.1:${http}`,
     `log.dirs=${join(directory, 'data')}`,
-    // The only partitions are those of the test.
+    // Disable the audit log, so that only the test's partitions exist.
     'changes.topic.enable=false',
   ]
   writeFileSync(file, lines.join('\n'))
   return { file, kafka, http }
 }
 
-/** The process of a node, by the id among its arguments; the first node has that of the file. 0 if it does not run. */
+/**
+ * Returns a node's PID, or 0 if it is not running. Nodes are told apart by the ID in their arguments; the first node
+ * takes its ID from the file.
+ */
 function processOf(supervisor: number, isFirst: boolean): number {
   const all = execFileSync('ps', ['-A', '-o', 'pid=,ppid=,args='], { encoding: 'utf8' }).split('\n')
   const own = all.map((line) => line.trim().split(/\s+/)).filter(([, parent]) => parent === String(supervisor))

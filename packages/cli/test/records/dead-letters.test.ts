@@ -17,7 +17,7 @@ const BOOTSTRAP = connectTo(cluster)
 const millrace = (line: string): Promise<Ended> =>
   run([...(line.match(/"[^"]*"|\S+/g) ?? []).map((word) => word.replaceAll('"', '')), ...BOOTSTRAP])
 
-/** Runs the commands under a heading of the guide, and compares the output that it shows. */
+/** Runs the commands under a heading of the guide, and checks their output against the guide's. */
 async function follow(heading: string, guide = PAGE): Promise<void> {
   const page = readFileSync(new URL(`../../../../docs/${guide}.md`, import.meta.url), 'utf8')
   const section = page.split(`## ${heading}\n`)[1]?.split('\n## ')[0] ?? ''

@@ -4,7 +4,10 @@ import { planDeletions } from '../../src/commands/topics/delete-records.ts'
 
 const DAY = Date.UTC(2026, 0, 2)
 
-/** A partition with the offsets 0 to 10, of which number 4 is the first of the day. It has no leader during the given requests. */
+/**
+ * A fake admin client for a partition with offsets 0 to 10, where offset 4 is the first record of `DAY`. `without`
+ * lists the request numbers during which the partition has no leader.
+ */
 function admin(...without: readonly number[]): Client['admin'] {
   let requests = 0
   const isLed = (): boolean => !without.includes(++requests)

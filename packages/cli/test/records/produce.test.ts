@@ -168,7 +168,7 @@ describe('--null', () => {
 describe('a text file', () => {
   const written = async (text: string | Buffer, ...options: string[]): Promise<{ said: string; values: string }> => {
     const topic = await newTopic()
-    // One byte at a time, because a pipe may break the text anywhere.
+    // Feed one byte at a time, because a pipe may split the text anywhere.
     const bytes = [...Buffer.from(text)].map((byte) => Buffer.from([byte]))
     const { stderr } = await run(['produce', topic, ...options, ...at], input(bytes))
     return { said: stderr, values: await read(topic, '-K', '=') }

@@ -133,7 +133,7 @@ describe('millrace query', () => {
     const child = spawn(process.execPath, args, { detached: true })
     const end = ended(child)
     await once(child.stdout, 'data')
-    // A terminal sends the signal to the process that runs the statement, too.
+    // Signal the whole process group, as a terminal does, so that the query's child process receives it too.
     process.kill(-(child.pid as number), 'SIGINT')
     expect(await end).toMatchObject({ code: 130, stderr: '' })
   })

@@ -61,7 +61,7 @@ describe('records with a schema', () => {
     expect(await consume(topic, '--tail', '1', '--registry', cluster.registry)).toBe('{"id":2,"paidAt":null}\n')
     const text = await consume(topic, '--json', '--registry', cluster.registry)
     expect(text).toContain(`"key":null,"value":${order},"headers":[],"valueSchemaId":`)
-    // Without a word about schemas everything is as always.
+    // Without any schema option, the raw bytes are printed.
     expect(await consume(topic, '--json')).toMatch(/"value":\{"base64":"AAAAA/)
   })
 

@@ -94,7 +94,7 @@ test.each([
 
 test('millrace scheduler refuses to run on Millrace', async () => {
   await using fresh = await createTestCluster({ topics: { emails: {} } })
-  // The first run finds no schedule topic in the list.
+  // Run twice, because no schedule topic exists yet during the first run.
   for (let attempt = 0; attempt < 2; attempt++)
     expect(await run(['scheduler', '*', ...connectTo(fresh)])).toMatchObject({
       code: 1,

@@ -9,7 +9,7 @@ const GROUP = 'card payments'
 const WAIT = { interval: 500, timeout: 60_000 }
 const OUTAGE = /Group card payments has 72 records waiting for a retry, .* ago: RangeError: the bank is down\./
 
-/** A worker whose handler fails for the value `bad`, until the bank is up. */
+/** Starts a worker whose handler fails for the value `bad` until the simulated bank is back up. */
 function startWorker(cluster: TestCluster, kind: 'consumer' | 'queue') {
   const options = { group: GROUP, topics: ['jobs'] }
   const worker = kind === 'queue' ? cluster.client.queue(options) : cluster.client.consumer(options)
@@ -18,7 +18,7 @@ function startWorker(cluster: TestCluster, kind: 'consumer' | 'queue') {
     if (!bank.isUp && Buffer.from(value ?? []).toString() === 'bad') throw new RangeError('the bank\nis down')
     if (attempt > 1) bank.retried++
   })
-  /** Sends records of which every nth fails. */
+  /** Sends `length` records. Every `nth` record makes the handler fail. */
   const handle = async (length: number, nth: number): Promise<void> => {
     await cluster.send(
       'jobs',

@@ -61,7 +61,8 @@ it.each(['azp', 'service'])(
     expect(await register('salaries-value', ada)).toBe(403)
     expect(await register('orders-value', token({ [claim]: 'bob', sub: 'ada' }))).toBe(403)
     expect(await register('orders-value', token({ sub: 'ada' }))).toBe(401)
-    // Brokers cannot confirm a name with a comma, so the claim that they have confirmed before applies.
+    // Brokers cannot confirm a user name that contains a comma, so the registry uses the claim that they confirmed for
+    // earlier tokens.
     expect(await register('bills-value', token({ [claim]: 'CN=bob,O=shop' }))).toBe(200)
   },
 )

@@ -93,7 +93,7 @@ describe('schema register, list and show', () => {
     ])
     expect((await schema('show', 'shop/carts')).stderr).toMatch(/uses shop\/parts\/item.proto \(version 1 of shop/)
     expect((await schema('check', at)).code).toBe(0)
-    // The invoices continue with the money of this directory, although there is a newer one.
+    // The invoice schema keeps referencing this directory's `money` schema, even though a newer version is registered.
     const newer = files({ 'money.avsc': { ...money, fields: [...money.fields, { ...NOTE, default: '' }] } })
     await schema('register', newer)
     expect(jsonLines(await schema('register', at, '--json')).map((one) => one['registered'])).not.toContain(true)
@@ -224,7 +224,7 @@ describe('schema check', () => {
     )
     expect(bad.code).toBe(1)
     expect(bad.stdout).toMatch(/bags\.proto cannot be registered for bags[^]*Consumers with the new schema cannot read/)
-    // The new part has a further field, which the registered one lacks.
+    // The new `coin` schema has an extra field that the registered version lacks.
     await schema('register', files(parts))
     const changed = await schema('check', files({ ...parts, 'coin.avsc': money(NOTE) }))
     expect(changed.stdout).toMatch(
@@ -306,7 +306,7 @@ describe('schema delete', () => {
   it('deletes one version', async () => {
     const at = files({ '1.avsc': record('Old', ID), '2.avsc': record('Old', ID, { ...NOTE, default: '' }) })
     await schema('register', 'older', join(at, '1.avsc'), join(at, '2.avsc'))
-    // What it advises must not delete the other version, too.
+    // The suggested command must not delete the other version as well.
     const { stderr } = await schema('delete', 'older', '--version', '2')
     expect(stderr).toMatch(/: millrace schema delete older --version 2 --permanent\n$/)
     expect((await schema('delete', 'older', '--version', '2', '--permanent')).stdout).toMatch(
@@ -331,7 +331,7 @@ describe('schema types', () => {
     expect(jsonLines(await schema('types', 'typed-key', '--json'))).toEqual([
       { subjects: ['typed-key'], source: expect.stringContaining("'typed-key': string") as string },
     ])
-    // The registry takes an unknown type, which no program can read.
+    // The registry accepts a schema with an undefined type, although no client can use it.
     await schema('register', files({ 'odd-value.proto': 'syntax = "proto3"; message Odd { Nowhere x = 1; }' }))
     const odd = await schema('types', 'typed-key', 'odd-value')
     expect(odd).toMatchObject({ code: 1, stdout: expect.stringContaining("  'typed-key': string\n}\n") as string })

@@ -16,7 +16,10 @@ let nodeConsole: string
 let nodeRegistry: string
 let salaryId: number
 
-/** `ada` may use the topics that begin with `orders`. `orders-key` is an alias of `salaries-value`, and a record of `orders.odd` names that schema. */
+/**
+ * `ada` may use topics that start with `orders`. Two indirect paths lead to the `salaries-value` schema: its alias
+ * `orders-key`, and a record in `orders.odd` that uses it.
+ */
 beforeAll(async () => {
   const [consolePort, registryPort] = await freePorts(2)
   nodeConsole = `https://127.0.0.1:${consolePort}`

@@ -121,7 +121,7 @@ describe('a cluster with logins', () => {
     ['sasl.mechanism=PLAIN', /security.protocol is missing, but sasl.mechanism is set/],
     ['security.protocol=SASL_SSL\nsasl.mechanism=GSSAPI', /sasl.mechanism cannot be GSSAPI/],
     ['security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.jaas.config=X required password="hush"', /semicolon/],
-    // Without the addresses the command would go to the cluster of this machine.
+    // If these files were accepted, the command would fall back to the local cluster.
     ['bootstrap.server=127.0.0.1:1', /bootstrap.server is not a setting of a properties file\nSet bootstrap.servers=/],
     ['{ "bootstrap.servers": "127.0.0.1:1" }', /wrong.properties: .* is not a setting/],
     ['bootstrap.servers="127.0.0.1:1"', /wrong.properties: bootstrap.servers: .* is not host:port/],
@@ -241,7 +241,7 @@ describe('millrace security init', () => {
     const after = read()
     const withoutKeys = (text: string): string => text.replaceAll(/^ssl.keystore.(.*\\\n)*.*/gm, '')
     expect(after.map(withoutKeys)).toEqual(before.map(withoutKeys))
-    // Only the file of the administrator has no certificate of its own.
+    // Only the administrator's file is unchanged, because it has no certificate to renew.
     expect(after.filter((text, at) => text === before[at])).toHaveLength(1)
   })
 

@@ -21,7 +21,7 @@ beforeAll(async () => {
 })
 afterAll(() => cluster.close())
 
-/** Returns a function that gives everything that this kind of service has printed so far. */
+/** Starts a service of this kind, and returns a function that returns its output so far. */
 function started(kind: (typeof KINDS)[number], login: readonly string[]): () => Promise<string> {
   if (kind === 'monitor')
     return async () => {

@@ -5,7 +5,7 @@ import { createTestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished } from 'vitest'
 import { connectTo, run } from '../command.ts'
 
-// The lines have the form that Apache Kafka 4.3.1 prints. The number of iterations stands for the password.
+// These lines mimic a metadata dump of Apache Kafka 4.3.1. The tests tell passwords apart by their iteration count.
 const KEY = Buffer.alloc(32, 7).toString('base64')
 const set = (name: string, iterations = 4_096): string =>
   `payload: {"type":"USER_SCRAM_CREDENTIAL_RECORD","version":0,"data":{"name":"${name}","mechanism":1,"salt":"${KEY}","storedKey":"${KEY}","serverKey":"${KEY}","iterations":${iterations}}}`

@@ -197,7 +197,7 @@ describe('millrace dev --connect', () => {
     const list = async (): Promise<string> => (await run(['connector', 'list', '--url', ready.connect])).stdout
     await expect.poll(list).toMatch(/^first /m)
     const plugins = await (await fetch(`${ready.connect}/connector-plugins`)).text()
-    // The packages of this checkout are found without a setting.
+    // The connector packages in this checkout are found without any configuration.
     for (const name of [
       'PostgresConnector',
       'MySqlConnector',

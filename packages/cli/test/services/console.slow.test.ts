@@ -9,7 +9,7 @@ import { Running } from '../running-server.ts'
 
 const ANYWHERE = ['--listener', '127.0.0.1:0']
 
-/** The names of the topics that a console shows; its status while it cannot. */
+/** Returns the topic names that the console shows, or the HTTP status if the request fails. */
 async function topicsAt(url: string, cookie = ''): Promise<readonly string[] | number> {
   const answer = await fetch(`${url}/topics`, { headers: { accept: 'application/json', cookie } })
   if (answer.status !== 200) return answer.status
@@ -67,7 +67,7 @@ it('lets people log in with their users of the cluster, and shows them what thes
     fetch(`${url}/login`, { method: 'POST', body: new URLSearchParams({ user, password }), redirect: 'manual' })
   expect(await topicsAt(url)).toBe(401)
   expect((await enter('ada', 'wrong')).status).toBe(401)
-  // HTTP Basic would take these for the right ones.
+  // With HTTP Basic, these would encode the same as the valid credentials.
   expect((await enter('ada:pass', 'word')).status).toBe(401)
   const cookie = (await enter('ada', users.ada)).headers.get('set-cookie')?.split(';')[0]
   await expect.poll(() => topicsAt(url, cookie)).toEqual(['orders'])

@@ -1,5 +1,5 @@
-// A test loads this into a node's processes. The service process writes its PID to the file `pid`, and on SIGUSR2 it
-// commits the fault that the file `fault` names.
+// Tests preload this file into a node's processes. The service process writes its PID to the file `pid`. On SIGUSR2 it
+// triggers the fault named in the file `fault`.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { isMainThread } from 'node:worker_threads'
 
@@ -12,7 +12,8 @@ const FAULTS = {
   throw() {
     throw new Error('a planted exception')
   },
-  // Both let the event loop run, so that the watchdog does not come first on a busy machine.
+  // Both memory faults keep the event loop running, so that on a busy machine the watchdog does not kill the process
+  // first.
   heap() {
     const numbers = Array.from({ length: 100_000 }, () => 0.5)
     setInterval(() => kept.push(numbers.slice()), 1)

@@ -37,7 +37,7 @@ async function nameAt(url: string, own: object = {}): Promise<string | string[] 
 it('serves with the key of the settings, and with a new one when the file changes', async () => {
   issue('old')
   const serve = await secureServe(new Map([['ssl.keystore.location', file]]), new MemoryLogger(), 10)
-  // Less than Node's default for the headers.
+  // Use a request timeout below Node's default headers timeout.
   const server = createServer({ requestTimeout: 30_000 }, (_, response) => response.end('{}'))
   server.headersTimeout = 60_000
   const bound = await serve?.(server, { host: '127.0.0.1', port: 0 })

@@ -18,7 +18,7 @@ export function backUpNow(options: ClusterOptions): Promise<void> {
   })
 }
 
-/** Reads all of a restore point, and fails if it is damaged. */
+/** Reads an entire restore point, and fails if it is damaged. */
 export async function verifyBackup(options: ClusterOptions & { readonly at?: string }): Promise<void> {
   const at = pointTime(options)
   await withClient(options, async ({ admin }) => {

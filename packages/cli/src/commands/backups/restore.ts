@@ -38,7 +38,10 @@ interface Options
 
 const REPEAT_PROGRESS_MS = 5000
 
-/** Restores a running, empty cluster, or with --data a local one that it starts, or with --topic one topic. */
+/**
+ * Restores a backup into a running, empty cluster. With --data, starts a local cluster to restore into. With --topic,
+ * restores a single topic.
+ */
 export async function restore(url: string | undefined, options: Options): Promise<void> {
   const { data, topic, list = false, dryRun = false, maxReplicationFactor } = options
   checkUsage(url, options)
@@ -81,7 +84,7 @@ function checkUsage(url: string | undefined, { data, nodes, port, maxReplication
     )
 }
 
-/** The option `at` of the admin API for the text of --at. */
+/** Converts the text of --at to the admin API's `at` option. */
 export function pointTime({ at: text }: { readonly at?: string }): { readonly at?: number } {
   if (text === undefined) return {}
   const at = parseTimeArgument(text)
@@ -92,7 +95,10 @@ export function pointTime({ at: text }: { readonly at?: string }): { readonly at
   )
 }
 
-/** After a disaster there is no cluster to ask, so a URL alone is read directly. */
+/**
+ * Lists the restore points. Given only a URL, reads the bucket directly, because no cluster may be left after a
+ * disaster.
+ */
 async function listPoints(url: string | undefined, options: Options): Promise<void> {
   if (url !== undefined && !options.isClusterNamed) return printPoints(await readPoints(url), options)
   await withClient(options, async ({ admin }) =>
@@ -110,7 +116,7 @@ async function restoreLocally(
   options: Options & { readonly data: string },
 ): Promise<void> {
   const { data, nodes = 1, port = 9092, maxReplicationFactor = nodes, json = false } = options
-  // A cluster that was started with a wrong URL would claim that prefix.
+  // Check the bucket before starting the cluster. If the URL is wrong, the cluster would take ownership of that prefix.
   const report = await readBucket(url, ({ previewRestore }, store, timers) =>
     previewRestore(store, timers, {
       maxReplicationFactor,
@@ -139,7 +145,7 @@ async function restoreLocally(
   })
 }
 
-/** Reads the bucket from this process, with its credentials. */
+/** Reads the bucket directly, using the credentials of this process. */
 async function readBucket<T>(
   url: string,
   read: (tiering: Awaited<ReturnType<typeof tieringModule.get>>, store: ObjectStore, timers: Timers) => Promise<T>,
@@ -163,7 +169,7 @@ async function readBucket<T>(
   }
 }
 
-/** Prints each phase when it begins, and its numbers every few seconds. */
+/** Returns a callback that prints each new phase immediately, and its progress every few seconds. */
 export function progressLines(): (text: string) => void {
   let shown = { phase: '', atMs: 0 }
   return (text) => {

@@ -96,7 +96,7 @@ function toCheckOptions(command: readonly string[], options: ServiceCommandOptio
     settleMs: milliseconds('--settle', settle),
   }
   return {
-    // A command in quotes is a line for the shell.
+    // A command given as one quoted string is run by the shell.
     command: command.length === 1 && /\s/.test(first) && !existsSync(first) ? first : command,
     inputs: readInputs(input, options),
     outputs: splitList(output),

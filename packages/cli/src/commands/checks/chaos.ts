@@ -38,7 +38,10 @@ export interface ChaosCommandOptions {
 const NODES = 3
 const OWN_FAULTS = 'Inject faults into your cluster now, and heal them before this run ends. Ctrl-C stops it early.\n'
 
-/** Runs a cluster and clients under faults, or only the clients against the user's own cluster. The exit code is 1 if something was violated. */
+/**
+ * Runs a cluster and clients under faults, or only the clients against the user's own cluster. Exits with 1 if a
+ * guarantee was violated.
+ */
 export async function chaos(given: ChaosCommandOptions): Promise<void> {
   const isExisting = given.bootstrap !== undefined || given.commandConfig !== undefined
   const options = isExisting ? { ...given, bootstrap: (await connectionSettings(given)).bootstrap.join() } : given
@@ -108,7 +111,7 @@ async function environmentOf(options: ChaosCommandOptions, directory: string): P
   const { bootstrap, containers, nodes = NODES, in: kind } = options
   if (bootstrap === undefined) return createEnvironment({ nodes, directory, ...(kind !== undefined && { kind }) })
   const connection = await connectionSettings(options)
-  // Containers that are stopped are started. Any other cluster must run already.
+  // Stopped containers will be started, but any other cluster must already be running.
   if (containers === undefined)
     await withClient(options, (client) => client.admin.describeCluster(), { outlivesReader: true })
   return ownCluster({ bootstrap: connection.bootstrap, containers: splitList(containers), connection })

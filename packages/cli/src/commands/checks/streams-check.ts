@@ -13,7 +13,7 @@ interface CheckOptions extends ClusterOptions {
 const FIX =
   "Give a module that exports the result of streams(), or a .json file with the result of app.describe('json')."
 
-/** Reports whether the applications of a file could start. The exit code is 1 if one could not. */
+/** Checks whether the stream applications in a file could start. Exits with 1 if any could not. */
 export async function checkStreams(file: string, options: CheckOptions): Promise<void> {
   const programs = await loadPrograms(file)
   await withClient(

@@ -21,7 +21,7 @@ export async function listChanges(options: ChangesOptions): Promise<void> {
     const { records, unreadable } = await readChangeRecords(consumer)
     const found = records.filter((record) => isWanted(record, options))
     if (unreadable > 0) note(`${pluralize(unreadable, 'record')} of ${CHANGES_TOPIC} could not be read.`)
-    // A deleted topic is known only by its changes, which --since may hide.
+    // Skip the check for a mistyped topic with --since, which may hide the only traces of a deleted topic.
     const { topic, since } = options
     if (topic !== undefined && since === undefined && !records.some((record) => isWanted(record, { topic })))
       await requireTopic(client, topic)
@@ -34,7 +34,10 @@ export async function listChanges(options: ChangesOptions): Promise<void> {
   })
 }
 
-/** A cluster has no list of the users of certificates and tokens, so a name without changes is not an error. */
+/**
+ * Suggests a similar user name. An unknown name is not an error, because the cluster has no list of certificate and
+ * token users.
+ */
 function suggestUser(name: string, records: readonly ChangeRecord[]): void {
   const users = new Set(records.flatMap(({ user }) => user ?? []))
   const nearest = users.has(name) ? null : nearestName(name, users)
@@ -67,7 +70,7 @@ function isWanted({ user, changes }: ChangeRecord, options: ChangesOptions): boo
   return options.topic === undefined || changes.some((change) => isAbout(change, options.topic as string))
 }
 
-/** Includes changes to a group's offsets in the topic. */
+/** Whether a change affects the topic, including changes to a group's offsets for it. */
 function isAbout({ type, name, partitions = [] }: Change, topic: string): boolean {
   return (type === 'topic' && name === topic) || partitions.some((one) => one.topic === topic)
 }

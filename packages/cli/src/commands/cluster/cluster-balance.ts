@@ -35,7 +35,7 @@ export async function balance(options: MoveOptions): Promise<void> {
   })
 }
 
-/** Whether no partition has to move, and all preferred leaders that can lead do. */
+/** Whether the plan has no moves and every available preferred leader already leads its partition. */
 function isBalanced({ topics }: ClusterView, { moves }: Plan): boolean {
   const isLed = ({
     leader,
@@ -59,7 +59,7 @@ function report({ progress, stop }: MoveRun, { moves }: Plan, { json }: MoveOpti
   if (stop.aborted && moves.length > 0) note('Run the same command again to resume.')
 }
 
-/** Names what stays as it is, and why. */
+/** Warns about the brokers and partitions that balancing skips, and says why. */
 function warnOfSkipped({ brokers }: ClusterView, { stuck }: Plan): void {
   for (const { id, isRunning, isOpen } of brokers)
     if (!isRunning)

@@ -4,7 +4,7 @@ import type { Client } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { displayName, print, printJson, printTable } from '../../output.ts'
 
-/** Lists the registered brokers with what they store and lead. */
+/** Lists the registered brokers with their replica counts, leader counts and sizes. */
 export async function describeBrokers(options: ClusterOptions): Promise<void> {
   await withClient(options, async ({ admin }) => {
     const view = await viewCluster(admin)
@@ -36,11 +36,11 @@ export async function describeBrokers(options: ClusterOptions): Promise<void> {
   })
 }
 
-/** What a broker reports among its settings. */
+/** The status values that a broker reports along with its settings. */
 interface Report {
-  /** Null for a broker that does not report it, such as one of Apache Kafka. */
+  /** The broker's version, or null if it reports none (as with Apache Kafka). */
   readonly version: string | null
-  /** Missing while automatic balancing is off. */
+  /** The state of automatic balancing. Absent while balancing is off. */
   readonly balancing?: string
   readonly clusterName?: string
 }
@@ -71,7 +71,7 @@ function describeBroker({ topics, logDirs }: ClusterView, broker: ClusterView['b
     rack,
     replicas: partitions.filter(({ replicas }) => replicas.includes(id)).length,
     leaders: partitions.filter(({ leader }) => leader === id).length,
-    /** Null if the broker does not respond. */
+    /** The size of the broker's data, or null if the broker does not respond. */
     bytes: own.length === 0 ? null : stored,
   }
 }

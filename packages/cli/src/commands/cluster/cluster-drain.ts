@@ -61,7 +61,8 @@ export async function drain(id: number, options: DrainOptions): Promise<void> {
     for (const warning of drainWarnings(view, plan)) note(warning)
     if (options.dryRun === true) return printPlan(plan, view, options.json)
     const isVoter = options.remove === true && (await announceRemoval(client, id))
-    // Done before the user is asked to stop the node: without it, the remaining voters may lack the majority needed to remove it.
+    // Remove the voter before asking the user to stop the node. Afterwards, the remaining voters might not have a
+    // majority.
     const emptied = async (): Promise<boolean> => {
       if (isVoter) await removeVoter(client, { id, options })
       return options.remove === true || mayStop(client, id)
@@ -82,7 +83,7 @@ interface DrainContext extends Drain {
   emptied(): Promise<boolean>
 }
 
-/** Moves partitions until the broker has none, also those that were created meanwhile. */
+/** Moves all partitions off the broker, including partitions created during the drain. */
 async function moveAllReplicas(client: Client, { run, id, options, emptied }: DrainContext): Promise<void> {
   const { mover, progress, stop } = run
   const planned = (plan: Plan, view: ClusterView): void => {
@@ -110,7 +111,7 @@ async function mayStop({ admin }: Client, id: number): Promise<boolean> {
   return advice.mayStop
 }
 
-/** Explains the effect of removing a node that is also a controller, and returns whether it is one. */
+/** If the node is also a voting controller, explains the effect of removing it and returns true. */
 async function announceRemoval({ admin }: Client, id: number): Promise<boolean> {
   const rest = quorumWithout(await readQuorumStatus(admin), id)
   if (rest === null) return false
@@ -132,7 +133,7 @@ async function remove({ admin }: Client, { stop, id, options }: Drain & { readon
   const isRunning = async (): Promise<boolean> =>
     (await admin.describeCluster(LONG_TIMEOUT)).brokers.some((broker) => broker.id === id)
   const waiting = (await isRunning()) ? new WaitingLine(`Waiting for you to stop broker ${id}`) : null
-  // A broker that only lost its connection for a moment is not stopped.
+  // Require several consecutive polls, so that a brief disconnect is not mistaken for a shutdown.
   for (let polls = 0; polls < STOPPED_POLLS && !stop.aborted; polls = (await isRunning()) ? 0 : polls + 1)
     await sleep(POLL_INTERVAL_MS)
   waiting?.end()
@@ -144,7 +145,7 @@ async function remove({ admin }: Client, { stop, id, options }: Drain & { readon
 }
 
 async function cancel(client: Client, id: number, options: DrainOptions): Promise<void> {
-  // First, so that a drain that is still running ends instead of starting the moves again.
+  // Uncordon first, so that a drain that is still running ends instead of restarting the moves.
   const isOpen = await uncordon(client, id)
   await cancelRunning(client, options, ({ replicas, to }) => replicas.includes(id) && !to.includes(id))
   if (!isOpen) return note(`Broker ${id} could not be uncordoned. Run this again when it is running.`)
@@ -156,7 +157,10 @@ async function cancel(client: Client, id: number, options: DrainOptions): Promis
     note(`Node ${id} is a controller but not a voter. To add it: millrace quorum add-controller ${id}`)
 }
 
-/** Whether the node is a controller that could vote. Its removal may have been interrupted after it had lost its vote. */
+/**
+ * Whether the node is an observer that could become a voter. An interrupted removal can leave a controller in this
+ * state.
+ */
 async function isObserver({ admin }: Client, id: number): Promise<boolean> {
   const members = await admin.quorum.describe().then(quorumMembers, () => [])
   return members.some((one) => one.id === id && one.role === 'observer' && one.address !== null)

@@ -9,7 +9,7 @@ interface FeaturesOptions extends ClusterOptions {
   readonly dryRun?: boolean
 }
 
-/** Sets the given feature levels, all or none. Without any, shows the current ones. */
+/** Sets the given feature levels atomically, or shows the current levels if none are given. */
 export async function features(given: readonly string[], options: FeaturesOptions): Promise<void> {
   if (given.length > 0) return setLevels(parseLevels(given), options)
   if (options.downgrade === true || options.dryRun === true)
@@ -25,7 +25,7 @@ export async function features(given: readonly string[], options: FeaturesOption
   })
 }
 
-/** Finalizes an upgrade. It fails if a node is down or not upgraded, also in a dry run. */
+/** Finalizes an upgrade. Fails, even in a dry run, if a node is down or has not been upgraded. */
 export async function finalize(options: FeaturesOptions & ConfirmOptions): Promise<void> {
   const validateOnly = options.dryRun === true
   const { previousLevel, level } = await withClient(options, async ({ admin }) => {

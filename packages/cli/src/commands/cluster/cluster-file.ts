@@ -27,7 +27,7 @@ import { onShutdownSignal } from '../../signals.ts'
 import { readClusterName } from './cluster-name.ts'
 import { requestJson } from '../connectors/connector.ts'
 
-/** 1 is a failure, and 2 a wrong argument. */
+/** The exit code when the cluster differs from the file. Codes 1 and 2 are taken by failures and usage errors. */
 const DRIFT_EXIT_CODE = 3
 const PROGRESS_INTERVAL_MS = 1_000
 const DEFAULT_WORKER = 'http://127.0.0.1:8083'
@@ -103,7 +103,7 @@ export async function exportFile(flags: ExportFlags): Promise<void> {
   const { yaml, document, warnings } = await withTarget(flags, null, (target) =>
     exportCluster({ ...target, prefixes: flags.prefix }),
   )
-  // In a file, errors and reviews refer to lines.
+  // Indent JSON that goes to a file, because error messages and code reviews refer to line numbers.
   const indent = flags.output === undefined ? 0 : 2
   await write(flags.json || flags.output?.endsWith('.json') ? `${JSON.stringify(document, null, indent)}\n` : yaml)
   for (const warning of warnings) note(warning)
@@ -115,7 +115,8 @@ async function withTarget<T>(
   use: (target: Required<TargetOptions>, admin: Admin) => Promise<T>,
 ): Promise<T> {
   const run = async (admin: Admin, connection: TargetOptions['connection']): Promise<T> => {
-    // The registry and the worker of this machine must not receive what is meant for another cluster.
+    // Default to the local registry and Connect worker only for the local cluster, so that they never receive another
+    // cluster's resources.
     const isLocal = String(connection.bootstrap) === '127.0.0.1:9092'
     const usesDefault = (kind: ResourceKind): boolean =>
       isLocal && file !== null && file[kind].declared.size + file[kind].deleted.size > 0
@@ -138,7 +139,7 @@ async function withTarget<T>(
   })
 }
 
-/** `millrace connector` has the worker in `--url`. */
+/** Rewrites an error that mentions `--url` (the worker option of `millrace connector`) to say `--connect`. */
 function renameUrlFlag(error: unknown): never {
   if (!(error instanceof MillraceError) || error.fix === null) throw error
   throw new MillraceError(error.code, error.message.replace(/^--url/, '--connect'), {

@@ -5,7 +5,7 @@ import { displayName, note, print, printJson } from '../../output.ts'
 
 const SETTING = 'cluster.name'
 
-/** Shows the name of the cluster, or changes it. An empty name restores that of the nodes' files. */
+/** Shows or changes the cluster name. An empty name reverts to the name in the nodes' properties files. */
 export async function clusterName(next: string | undefined, options: ClusterOptions): Promise<void> {
   await withClient(options, async ({ admin }) => {
     const { clusterId } = await admin.describeCluster()
@@ -18,13 +18,13 @@ export async function clusterName(next: string | undefined, options: ClusterOpti
   })
 }
 
-/** Resolves with the name of the cluster, or with the one from a certain source. Null means that there is none. */
+/** Returns the cluster name, or null if none is set. With `source`, considers only that config source. */
 export async function readClusterName(admin: Admin, source?: ConfigEntry['source']): Promise<string | null> {
   const { controllerId } = await admin.describeCluster()
   const options = { documentation: false, synonyms: true, timeoutMs: 5_000 }
   const [settings] = await admin.configs.describe([{ type: 'broker', name: String(controllerId) }], options)
   const entry = settings?.find(({ name }) => name === SETTING)
-  // A broker treats a stored setting that it does not know as sensitive.
+  // A broker that does not support this setting either omits it or reports it as sensitive.
   if (entry === undefined || entry.sensitive)
     throw new MillraceError(
       'REQUEST_REFUSED',

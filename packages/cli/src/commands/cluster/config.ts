@@ -22,7 +22,7 @@ interface ExplainedSetting {
   readonly meaning: string
 }
 
-/** Explains one setting, or all that are not the default. If some are invalid they are reported afterwards, with exit code 1. */
+/** Explains one setting, or all non-default settings. Then reports any invalid settings and exits with 1. */
 export function explainConfig(key: string | undefined, options: ExplainOptions): void {
   watchReader({ outlivesReader: false })
   if (key !== undefined && !BROKER_KEYS.has(key)) throw unknownSetting(key)
@@ -38,12 +38,12 @@ export function explainConfig(key: string | undefined, options: ExplainOptions):
   }
   if (shown.length === 0) printError('All settings have their defaults.\n')
   warnings.forEach(note)
-  // Without a complete configuration some settings are missing, which is not an error here.
+  // Ignore missing settings, because this command also accepts an incomplete configuration.
   const invalid = [...problems, ...locationProblems(settings)].filter(({ origin }) => origin !== undefined)
   if (invalid.length > 0) throw invalidSettings({ problems: invalid }, options.config)
 }
 
-/** What a node refuses only when it opens its directories and its bucket. */
+/** Finds the problems that a node would detect only when it opens its directories and bucket. */
 function locationProblems(settings: ReadonlyMap<string, Property>): readonly ConfigProblem[] {
   const problems: ConfigProblem[] = []
   const add = (setting: Property, error: MillraceError | null): void => {

@@ -81,7 +81,7 @@ export async function moveReplica(
   await withBroker(broker, options, async (disks) => {
     const move = planDiskMove(await disks.describe(), { topic, partition: Number(partition) }, options.to)
     await disks.move([move], progressPrinter(options))
-    // Fails if the replica was deleted or reassigned meanwhile.
+    // Plan the move again only as a check: this throws if the replica was deleted or reassigned in the meantime.
     planDiskMove(await disks.describe(), move, move.path)
     printResult(options, { event: 'moved', ...move }, `${replica} is in ${move.path} of broker ${broker}.`)
   })

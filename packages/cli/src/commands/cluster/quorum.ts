@@ -25,13 +25,13 @@ export async function describeQuorum(options: ClusterOptions): Promise<void> {
   })
 }
 
-/** Makes a running controller a voter. Its directory id and its address are those that it has advertised. */
+/** Promotes a running controller to voter, using the directory ID and address that it has advertised. */
 export async function addController(id: number, options: ClusterOptions): Promise<void> {
   await withClient(options, async ({ admin }) => {
     const { voters, observers, nodes } = await admin.quorum.describe()
     const observer = observers.find((one) => one.id === id)
     const voter = voters.find((one) => one.id === id)
-    // An interrupted command may already have done it.
+    // An earlier, interrupted command may already have added the voter.
     if (observer === undefined && voter !== undefined)
       return report(options, { id, directoryId: voter.directoryId, added: false }, 'is already a voter')
     if (observer === undefined) throw await missingController(admin, id)
@@ -56,7 +56,7 @@ async function missingController(admin: Admin, id: number): Promise<MillraceErro
   })
 }
 
-/** Whether the node runs without the role of a controller. False if its settings cannot be read. */
+/** Whether the node is a running broker without the controller role. False if its settings cannot be read. */
 async function isOnlyBroker(admin: Admin, id: number): Promise<boolean> {
   const { brokers } = await admin.describeCluster()
   if (!brokers.some((broker) => broker.id === id)) return false
@@ -71,7 +71,7 @@ export async function removeController(id: number, options: ClusterOptions & Con
     const { voters, observers } = await admin.quorum.describe()
     const voter = voters.find((one) => one.id === id)
     const observer = observers.find((one) => one.id === id)
-    // An interrupted command may already have done it: a controller that was removed and still runs is an observer.
+    // An earlier, interrupted command may already have removed the voter, which then keeps running as an observer.
     if (voter === undefined && observer !== undefined)
       return report(options, { id, directoryId: observer.directoryId, removed: false }, 'is not a voter')
     if (voter === undefined)

@@ -8,9 +8,8 @@ const GROUP = 'millrace-dev-connect'
 
 /** A connector worker that runs alongside the cluster. */
 export interface DevWorker {
-  /** The port of its REST API. */
+  /** The port of the worker's REST API. */
   readonly port: number
-  /** The connectors to create. */
   readonly connectors: readonly Connector[]
 }
 

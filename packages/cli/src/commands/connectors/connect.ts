@@ -13,7 +13,7 @@ interface ConnectOptions {
   readonly pretty?: boolean
 }
 
-/** Runs a worker for connectors until a signal stops it. */
+/** Runs a Connect worker until a signal stops it. */
 export async function connect(options: ConnectOptions): Promise<void> {
   const client = options.commandConfig === undefined ? [] : readProperties(options.commandConfig, '--command-config')
   const file = [...client, ...readProperties(options.config, '--config')]

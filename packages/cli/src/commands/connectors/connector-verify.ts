@@ -12,14 +12,14 @@ export interface VerifyOptions extends WorkerOptions {
   readonly timeout?: string
 }
 
-/** 1 says that keys differ, and nothing else. */
+/** Exit code 1 is reserved for a comparison that found differing keys. */
 const EXIT_CODES = { equal: 0, different: 1, incomplete: 3 } as const
-/** The worker sends a line each second. */
+/** How long the worker may stay silent. It normally sends a line every second. */
 const IDLE_TIMEOUT_MS = 90_000
 const PROGRESS_MS = 5_000
 const NAMED_UNVERIFIED = 5
 
-/** Compares the topics of a connector with its tables, and names the keys that differ. */
+/** Compares a connector's topics with its tables, and prints the keys that differ. */
 export async function verifyConnector(name: string, options: VerifyOptions): Promise<void> {
   const { timeout } = options
   if (timeout !== undefined && !(Number(timeout) > 0))
@@ -59,12 +59,12 @@ async function runVerification(name: string, options: VerifyOptions): Promise<Ve
   })
 }
 
-/** Ends when the connection does. */
+/** Yields the lines of the response until the connection closes. */
 async function* readLines(body: Response['body']): AsyncGenerator<VerifyLine> {
   try {
     for await (const text of createInterface({ input: Readable.from(body ?? []) })) yield JSON.parse(text) as VerifyLine
   } catch {
-    // The caller reports that the report is missing.
+    // Ignore the error. The caller will notice that the final report is missing.
   }
 }
 

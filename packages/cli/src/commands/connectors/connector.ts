@@ -15,7 +15,7 @@ import { readJson, readText } from '../../text-encoding.ts'
 export interface WorkerOptions {
   /** The URL of the REST API of any worker. */
   readonly url: string
-  /** A properties file of Kafka's clients, with the user for a worker that requires authentication. */
+  /** A Kafka client properties file, whose credentials are used if the worker requires authentication. */
   readonly commandConfig?: string
   readonly json?: boolean
 }
@@ -71,7 +71,7 @@ export async function createConnector(name: string, options: CreateOptions): Pro
     )
   const path = `/connectors/${encodeURIComponent(name)}/config`
   const before = await requestJson<Settings>(options, { path }).catch((error: unknown) => {
-    // The connector is new, or the next request reports the refusal.
+    // Either the connector does not exist yet, or the next request will report the same error.
     if (error instanceof MillraceError && error.code === 'REQUEST_REFUSED') return null
     throw error
   })
@@ -100,7 +100,7 @@ export interface Connector {
   readonly config: Readonly<Record<string, unknown>>
 }
 
-/** The connectors in a JSON file, which has one or a list of them as `{ "name": …, "config": { … } }`. */
+/** Reads connectors from a JSON file that holds one `{ "name": …, "config": { … } }` object or an array of them. */
 export function readConnectors(path: string): readonly Connector[] {
   return [readJson(path, LIST_FORM)].flat().map((one) => parseConnector(path, one))
 }
@@ -197,7 +197,7 @@ function firstError(status: Pick<ConnectorStatus, 'connector' | 'tasks'>): strin
   return first === undefined ? null : (first.trace.split('\n')[0] ?? null)
 }
 
-/** The content decides between JSON and properties, because a pipe has no file extension. */
+/** Reads a JSON or properties file. The format is detected from the content, because a pipe has no file extension. */
 function readConfigFile(path: string, fix: string): unknown {
   try {
     const text = readText(path)
@@ -212,7 +212,7 @@ function readConfigFile(path: string, fix: string): unknown {
   }
 }
 
-/** The configuration in a file that has nothing else, or in one with connectors and their names. */
+/** Reads a connector's configuration from a file that holds either a bare configuration or named connectors. */
 function readConfig(path: string, name: string): Readonly<Record<string, unknown>> {
   const form = 'Give the configuration as { "connector.class": "…", … }, or as key=value lines.'
   const json = readConfigFile(path, form)
@@ -230,7 +230,10 @@ function readConfig(path: string, name: string): Readonly<Record<string, unknown
   return textOnly(path, typeof config === 'object' && config !== null ? config : json)
 }
 
-/** A worker takes text, numbers and booleans. A list of these becomes a comma-separated text, as in properties files. Throws `UsageError` for anything else. */
+/**
+ * Checks that all values are strings, numbers or booleans, as a worker requires, and joins arrays of them with commas.
+ * Throws `UsageError` for any other value.
+ */
 function textOnly(path: string, config: object): Readonly<Record<string, unknown>> {
   return Object.fromEntries(
     Object.entries(config).map(([key, value]: [string, unknown]) => {
@@ -308,7 +311,7 @@ export async function request({ url, commandConfig }: WorkerOptions, restRequest
       throw unreachable(address, error)
     })
   let response = await send(login === null ? null : basicAuth(login))
-  // The password of the cluster goes only to a worker that asks for it.
+  // Send the cluster password only if the worker demands authentication.
   const own = response.status === 401 && login === null ? await authorizationFrom(commandConfig, parsed) : null
   if (own !== null) {
     await response.body?.cancel()
@@ -342,7 +345,7 @@ function basicAuth(login: string): string {
 
 const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/
 
-/** The HTTP credentials of the SASL user in the client settings; null if they have none. */
+/** Builds HTTP credentials from the SASL user in the client settings. Returns null if there is no such user. */
 async function authorizationFrom(commandConfig: string | undefined, url: URL): Promise<string | null> {
   const { tls, sasl: given } = await clientConfig(givenSettings(commandConfig))
   const sasl = passwordOrToken(given)

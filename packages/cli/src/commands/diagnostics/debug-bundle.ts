@@ -20,7 +20,7 @@ interface BundleOptions extends ClusterOptions {
   readonly node?: readonly number[]
 }
 
-/** Writes a debug bundle with what can be collected, and names the rest. The exit code is 1 if it has no node. */
+/** Writes a debug bundle and lists what could not be collected. Exits with 1 if no node supplied any data. */
 export async function takeBundle(options: BundleOptions): Promise<void> {
   const takenAt = new Date().toISOString()
   const name = `millrace-bundle-${takenAt.replaceAll(/[-:]|\.\d+/g, '')}`
@@ -52,7 +52,7 @@ export async function takeBundle(options: BundleOptions): Promise<void> {
   print('It has names and addresses, but no secrets or records. Its manifest.json lists what was left out.\n')
 }
 
-/** Resolves with the IDs of the nodes that have contributed. */
+/** Fills the bundle, and returns the IDs of the nodes that supplied data. */
 async function collect(
   bundle: BundleContents,
   { admin, connection }: { readonly admin: Admin; readonly connection: ConnectionSettings },
@@ -62,7 +62,7 @@ async function collect(
   const ids = options.node ?? (await findNodes(admin, (error) => bundle.addMissing('the list of controllers', error)))
   const profiling = profileMs === 0 ? '' : `, with a CPU profile of ${durationText(profileMs)}`
   note(`Collecting from ${pluralize(ids.length, 'node')}${profiling}.`)
-  // These come first, because they would otherwise show the pause at the start of a profile.
+  // Run the checks before profiling. Starting a profile pauses the node, which would show up in their results.
   const [findings] = await Promise.all([
     bundle.attempt('the findings of millrace doctor', runChecks(options)),
     withOwnAdmin(connection, (own) => addClusterFiles(bundle, own)),

@@ -30,7 +30,6 @@ import { checkRetries, type RetryCheckOptions } from '../../waiting-retries.ts'
 const TIMEOUT_MS = 3_000
 
 const MARKS = { ok: 'ok     ', warning: 'WARNING', problem: 'PROBLEM' } as const
-/** The width of the longest name of a check. */
 const CHECK_WIDTH = 'certificates'.length
 
 /** Checks a cluster as its clients see it. The exit code is 1 if there is a problem; warnings do not change it. */
@@ -43,7 +42,7 @@ export async function doctor(options: ClusterOptions): Promise<void> {
   if (findings.some(({ severity }) => severity === 'problem')) commandProcess().exitCode = 1
 }
 
-/** Without a certificate that the client accepts, nothing else can be examined. */
+/** Runs all checks. If the client rejects the broker's certificate, none of the other checks can run. */
 export async function runChecks(
   options: ClusterOptions,
   details: RetryCheckOptions = {},
@@ -71,7 +70,7 @@ async function examine(
   const addresses = await checkAddresses(running, clusterId, connection)
   const reports = httpAccess(connection).then(async (access) => fetchNodeReports(await httpEndpoints(client, access)))
   const settings = fetchSettings(client, running)
-  // Without these reports and settings the free space is known all the same.
+  // Ignore failures, because free disk space can be checked without the settings and metrics.
   const ofDisks = async () => ({
     settings: await settings.catch(() => new Map()),
     metrics: new Map((await reports.catch(() => [])).map(({ node, metrics }) => [node, metrics])),
@@ -98,7 +97,9 @@ async function fetchSettings({ admin }: Client, brokers: readonly BrokerDescript
   return new Map(await Promise.all(brokers.map(async ({ id }) => [id, await admin.brokerConfigs(id)] as const)))
 }
 
-/** A broker that cannot be reached prevents only some of the other checks. */
+/**
+ * Turns the failure of one check into a finding, so that an unreachable broker does not prevent the remaining checks.
+ */
 function notChecked(check: CheckResult['check']): (error: Error) => readonly CheckResult[] {
   return (error) => {
     const denial = findAuthorizationError(error)
@@ -116,7 +117,9 @@ function formatResult({ check, severity, message, fix }: CheckResult): string {
   return `${start}${lines.join(`\n${' '.repeat(start.length)}`)}\n${advice}`
 }
 
-/** Never rejects: a node that does not respond has a report without a clock, and no metrics. */
+/**
+ * Fetches a report from each node, and never rejects. An unresponsive node's report has no clock reading or metrics.
+ */
 function fetchNodeReports(
   endpoints: readonly HttpEndpoint[],
 ): Promise<readonly (NodeReport & ActivityReport & HttpEndpoint & { readonly metrics: string })[]> {

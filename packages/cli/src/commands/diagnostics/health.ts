@@ -8,7 +8,10 @@ import { print, printJson } from '../../output.ts'
 interface HealthOptions extends ClusterOptions {
   /** The properties file of a node on this machine, to check that node alone. */
   readonly config?: string
-  /** Whether the arguments say which brokers to ask. Environment variables are for the cluster of all commands, not for the node in `config`. */
+  /**
+   * Whether broker addresses were given on the command line. Environment variables do not count, because they refer to
+   * the cluster in general, not to the node in `config`.
+   */
   readonly hasAddress: boolean
 }
 
@@ -19,7 +22,7 @@ interface Readiness {
 
 const TIMEOUT_MS = 4_000
 
-/** Succeeds if a broker responds; with `--config` if the node with these settings is ready. */
+/** Succeeds if any broker responds. With `--config`, succeeds if the node with that properties file is ready. */
 export async function health(options: HealthOptions): Promise<void> {
   const { config } = options
   const node = config === undefined ? null : nodeSettings({ config })
@@ -37,7 +40,10 @@ export async function health(options: HealthOptions): Promise<void> {
   })
 }
 
-/** Where a client on this machine can reach a node without an HTTP endpoint, if that needs no further settings. */
+/**
+ * Returns the local address of the node's plaintext listener, if any. It is used to check a node that has no HTTP
+ * endpoint.
+ */
 function plainAddress(node: NodeConfig | null | undefined): string | undefined {
   const listener = node?.listeners.find(({ securityProtocol }) => securityProtocol === 'PLAINTEXT')
   if (listener === undefined) return undefined
@@ -59,7 +65,7 @@ async function nodeHealth(endpoint: string, json: boolean): Promise<void> {
 
 async function fetchReadiness(url: string): Promise<Readiness> {
   try {
-    // The certificate need not name the address inside the machine, and nothing secret is sent.
+    // Skip certificate verification: the certificate may not cover the local address, and nothing secret is sent.
     const { body } = await httpGet(url, { tls: { rejectUnauthorized: false }, authorization: null }, TIMEOUT_MS)
     return JSON.parse(body) as Readiness
   } catch (error) {

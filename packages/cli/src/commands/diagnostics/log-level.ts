@@ -12,7 +12,7 @@ interface NodeOptions extends ClusterOptions {
 
 type Row = NodeLogging & { readonly node: number }
 
-/** Shows the log levels of the nodes, or changes one. Without a logger, `default` restores all of them. */
+/** Shows or changes the nodes' log levels. The level `default` without `--logger` resets all loggers. */
 export async function logLevel(
   level: string | undefined,
   options: NodeOptions & { readonly logger?: string },
@@ -27,7 +27,7 @@ export async function logLevel(
     note('The level lasts until a node restarts. To undo the change, run: millrace log level default')
 }
 
-/** Makes the brokers log the requests of one client, or stops that. */
+/** Turns request logging for one client on or off. */
 export async function logRequests(
   clientId: string,
   options: NodeOptions & { readonly for: number; readonly stop?: boolean },

@@ -22,7 +22,7 @@ export async function showGroupConfig(name: string, options: ClusterOptions): Pr
   })
 }
 
-/** Changes all given settings of a group or none. The group need not exist. */
+/** Changes the given settings of a group atomically. The group need not exist. */
 export async function alterGroup(name: string, options: ClusterOptions & SettingOptions): Promise<void> {
   const changes = parseChanges(options)
   if (Object.keys(changes).length === 0)
@@ -36,7 +36,10 @@ export async function alterGroup(name: string, options: ClusterOptions & Setting
   })
 }
 
-/** Settings need neither the coordinator of the group nor the permission to describe it, so a failed lookup is not an error. */
+/**
+ * Warns if the group does not exist. A failed lookup is ignored, because group settings need neither the coordinator
+ * nor permission to describe the group.
+ */
 async function warnIfUnknown(admin: Admin, name: string): Promise<void> {
   const [group] = await admin.groups.describe([name], { timeoutMs: LOOKUP_TIMEOUT_MS }).catch(() => [])
   if (group?.state === 'Dead')

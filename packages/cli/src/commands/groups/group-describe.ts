@@ -13,8 +13,8 @@ interface DescribeOptions extends ClusterOptions {
 }
 
 /**
- * Shows offsets and lag of groups, or their members, or their states; with `--json` all of it.
- * Fails for unknown groups after it has shown the others.
+ * Shows the offsets and lag, the members or the state of groups, or all three with `--json`. If a group is unknown,
+ * fails after showing the other groups.
  */
 export async function describeGroups(names: readonly string[], options: DescribeOptions): Promise<void> {
   if (names.length === 0 && options.all !== true)
@@ -59,13 +59,16 @@ function printGroup({ groupId, state, type }: GroupDescription, lines: readonly 
 
 interface OffsetRow extends TopicPartition {
   readonly committed: (Omit<CommittedOffset, 'metadata'> & { readonly metadata?: string }) | null
-  /** Null if the partition was deleted or has no leader. */
+  /** The log end offset, or null if the partition was deleted or has no leader. */
   readonly logEnd: number | null
   readonly lag: number | null
   readonly member: GroupMember | null
 }
 
-/** The partitions of the members, beginning with the member that has most, then partitions with a committed offset that are not assigned. */
+/**
+ * Returns a row per partition. Assigned partitions come first, starting with the member that has the most. Unassigned
+ * partitions with a committed offset follow.
+ */
 async function offsetRows({ admin }: Client, group: GroupDescription): Promise<readonly OffsetRow[]> {
   if (group.type === 'share') return shareOffsetRows(admin, group.groupId)
   const committed = new Map((await admin.groups.offsets(group.groupId)).map((offset) => [key(offset), offset]))
@@ -77,7 +80,7 @@ async function offsetRows({ admin }: Client, group: GroupDescription): Promise<r
     .filter((offset) => !taken.has(key(offset)))
     .map(({ topic, partition }) => ({ topic, partition, member: null }))
   const topicPartitions = [...held, ...free]
-  // Read after the committed offsets, so that the lag cannot become negative when a consumer commits in between.
+  // Read the end offsets after the committed offsets, so that a concurrent commit cannot make the lag negative.
   const ends = await admin.partitionOffsets(topicPartitions, 'latest')
   const rows = topicPartitions.map((topicPartition, at) => ({
     ...topicPartition,
@@ -170,7 +173,7 @@ function offsetLines(groupId: string, rows: readonly OffsetRow[], verbose: boole
   return kafkaLines(columns, cells)
 }
 
-/** Epochs are negative if they are unknown. */
+/** Converts an unknown (negative) epoch to null. */
 function epochOrNull(epoch: number | undefined): number | null {
   return epoch === undefined || epoch < 0 ? null : epoch
 }
@@ -215,7 +218,7 @@ function memberLines({ groupId, assignmentEpoch, members }: GroupDescription, ve
   return kafkaLines(columns, cells)
 }
 
-/** `orders:0,2;payments:1` */
+/** Formats an assignment, as in `orders:0,2;payments:1`. */
 function assignmentText(assignment: readonly TopicPartition[]): string | null {
   if (assignment.length === 0) return null
   return [...Map.groupBy(assignment, ({ topic }) => topic)]

@@ -28,10 +28,13 @@ export interface LagOptions extends ClusterOptions {
   readonly http?: string
 }
 
-/** A group has the field only while retries wait. */
+/** Adds `retries`, which is set only while the group has records waiting to be retried. */
 type WithRetries<T> = T & { readonly retries: WaitingRetries | undefined }
 
-/** Shows the lag of all groups, one per line, or the partitions of the given groups, with the time until retention deletes unread records. */
+/**
+ * Shows the lag of every group, or the per-partition lag of the given groups. Includes the time left until retention
+ * deletes unread records.
+ */
 export async function groupLag(names: readonly string[], options: LagOptions): Promise<void> {
   const endpoints = await findEndpoints(options)
   if (names.length === 0) return showAll(endpoints, options)
@@ -96,7 +99,10 @@ async function findEndpoints(options: LagOptions): Promise<readonly HttpEndpoint
   return namedEndpoints(options.http, await httpAccess(await connectionSettings(options)))
 }
 
-/** The waiting retries by group. With `--http` there is no connection to the brokers, which have the error messages. */
+/**
+ * Returns the pending retries of each group. With `--http` they have no error messages, because reading those needs a
+ * broker connection.
+ */
 async function findRetries(
   endpoints: readonly HttpEndpoint[],
   groups: readonly string[],
@@ -117,7 +123,10 @@ async function findRetries(
   return new Map(found.map((retries) => [retries.group, retries]))
 }
 
-/** Each node reports the groups that it coordinates. If a node does not respond, the groups of the others are shown before the error. */
+/**
+ * Shows the groups that each node coordinates. If a node does not respond, prints the other nodes' groups and then
+ * fails.
+ */
 async function showAll(endpoints: readonly HttpEndpoint[], options: LagOptions): Promise<void> {
   const responses = await Promise.allSettled(
     endpoints.map((endpoint) => getJson<{ readonly groups: readonly GroupSummary[] }>(endpoint, '/groups')),
@@ -161,7 +170,7 @@ function summaryCells(group: GroupSummary): readonly (string | number)[] {
   ]
 }
 
-/** A failed record no longer counts as lag, so the retries follow the table. */
+/** Prints the lag table, followed by the pending retries, because failed records no longer count as lag. */
 function printSummaries(groups: readonly WithRetries<GroupSummary>[]): void {
   printTable(SUMMARY, groups.map(summaryCells))
   const nowMs = Date.now()
@@ -215,7 +224,7 @@ function retentionText({ secondsToRetention, losesRecords }: LagStatus): string 
 const MAX_ATTEMPTS = 10
 const PAUSE_MS = 300
 
-/** Asks the coordinator of the group. Waits if it is still loading or has not been elected yet. */
+/** Sends a request to the group's coordinator, waiting if the coordinator is still loading or not yet elected. */
 async function fetchGroup<T>(endpoints: readonly HttpEndpoint[], name: string, what: string): Promise<T> {
   const path = `/groups/${encodeURIComponent(name)}${what}`
   for (let tries = 1; ; tries++) {
@@ -237,7 +246,7 @@ async function fetchFromCoordinator<T>(endpoints: readonly HttpEndpoint[], path:
     } catch (error) {
       failure = error
       if (!(error instanceof HttpRejection) || error.coordinator === null) continue
-      // Prefers the address that this machine has used already: the one that the node reports may be reachable only for other nodes.
+      // Prefer an address that we have already used. The reported address may be reachable only from other nodes.
       const { coordinator } = error
       const known = endpoints.find(({ node }) => node === coordinator.node)
       return getJson<T>(known ?? { ...coordinator, access: endpoint.access }, path)

@@ -17,15 +17,18 @@ import {
 } from './group-targets.ts'
 
 interface ResetOptions extends ClusterOptions, TargetOptions, ScopeOptions, ConfirmOptions {
-  /** The confirmation of Kafka's tool, which counts as `yes`. */
+  /** The `--execute` flag of Kafka's tool, which is treated as `--yes`. */
   readonly execute?: boolean
   /** Print the new offsets as lines for `--from-file`. */
   readonly export?: boolean
-  /** A group that does not exist is created as a share group. */
+  /** If the group does not exist, create it as a share group. */
   readonly share?: boolean
 }
 
-/** Changes the committed offsets or start offsets of a group without members and prints them; with `dryRun` it only prints them. */
+/**
+ * Resets and prints the offsets of an empty group (the start offsets, for a share group). With `dryRun`, only prints
+ * them.
+ */
 export async function resetOffsets(groupId: string, options: ResetOptions): Promise<void> {
   const target = parseTarget(options, groupId, Date.now())
   const scope = parseScope(options, target)
@@ -60,7 +63,10 @@ function resetEffects(committed: readonly NewOffset[], plan: readonly NewOffset[
   })
 }
 
-/** On standard error, because scripts expect exactly the table of Kafka's tool. */
+/**
+ * Prints the offsets that were replaced. They go to standard error, because scripts expect standard output to match
+ * Kafka's tool.
+ */
 function printReplaced(committed: readonly NewOffset[], plan: readonly NewOffset[]): void {
   const before = new Map(committed.map((one) => [text(one), one.offset]))
   for (const one of plan) {
@@ -136,7 +142,7 @@ async function planned(
   }
 }
 
-/** The committed offsets, and the end of partitions without one. */
+/** Returns each partition's committed offset, or its end offset if nothing is committed. */
 async function currentOffsets(
   admin: Admin,
   topicPartitions: readonly TopicPartition[],
@@ -160,7 +166,7 @@ function shiftOffset(topicPartition: TopicPartition, committedOffsets: number | 
   })
 }
 
-/** Warns where the new offset is not the one that was asked for. */
+/** Resolves the target offsets, and warns about any that differ from what the user requested. */
 async function resolveOffsets(
   ...[admin, topicPartitions, to]: Parameters<typeof planOffsets>
 ): Promise<readonly NewOffset[]> {

@@ -4,14 +4,17 @@ import { UsageError } from '../../failure.ts'
 import { parseTimeArgument, TIME_FORMS } from '../../times.ts'
 import { readOffsets } from './offsets-file.ts'
 
-/** The new position of a group: a position that every partition has, a time, or an offset for each partition. */
+/** The position to reset a group to: a named position such as `earliest`, a time, or an offset for each partition. */
 export type Target =
   | { readonly kind: 'earliest' | 'latest' | 'current' }
   | { readonly kind: 'offset' | 'shift'; readonly by: number }
   | { readonly kind: 'time'; readonly timestamp: number }
   | { readonly kind: 'plan'; readonly offsets: readonly NewOffset[] }
 
-/** The partitions to reset: all with a committed offset, or those of the given topics. `partitions` null: all of the topic. */
+/**
+ * The partitions to reset: all that have a committed offset, or those of the given topics. A null `partitions` selects
+ * the whole topic.
+ */
 export type Scope = 'committed' | readonly { readonly topic: string; readonly partitions: readonly number[] | null }[]
 
 /** The options that set the new position. */
@@ -94,7 +97,7 @@ export function parseScope({ allTopics, topic }: ScopeOptions, target: Target): 
   return allTopics === true ? 'committed' : given.map(topicScope)
 }
 
-/** `orders`, or `orders:0,1`. Throws `UsageError`. */
+/** Parses `orders` or `orders:0,1`. Throws `UsageError` for invalid input. */
 export function topicScope(text: string): { topic: string; partitions: readonly number[] | null } {
   const match = /^([^:]+)(?::(\d{1,9}(?:,\d{1,9})*))?$/.exec(text)
   if (match === null)

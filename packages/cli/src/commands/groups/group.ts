@@ -9,13 +9,13 @@ const STATES = ['Stable', 'Empty', 'PreparingRebalance', 'CompletingRebalance', 
 const TYPES = ['Classic', 'Consumer', 'Share', 'Streams']
 
 interface ListOptions extends ClusterOptions {
-  /** True: show the column. Text: list only groups in these states. */
+  /** `true` shows the state column. A string lists only the groups in those states. */
   readonly state?: true | string
   readonly type?: true | string
   readonly others?: boolean
 }
 
-/** Lists groups, on request with types and states. Non-consumer groups are listed only with `--others`. */
+/** Lists groups, optionally with their types and states. Non-consumer groups are listed only with `--others`. */
 export async function listGroups(options: ListOptions): Promise<void> {
   const states = parseChoices('--state', options.state, STATES)
   const types = parseChoices('--type', options.type, TYPES)
@@ -66,7 +66,7 @@ function parseChoices(option: string, given: true | string | undefined, known: r
   return new Set(found as string[])
 }
 
-/** Deletes the groups. If one cannot be deleted the others are deleted all the same, and the command fails. */
+/** Deletes the groups. If one deletion fails, the rest still proceed and the command then fails. */
 export async function deleteGroups(names: readonly string[], options: ClusterOptions & ConfirmOptions): Promise<void> {
   const groupIds = [...new Set(names)]
   await withClient(options, async ({ admin }) => {

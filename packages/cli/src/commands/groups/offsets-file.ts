@@ -4,9 +4,9 @@ import { UsageError } from '../../failure.ts'
 import { note, displayName } from '../../output.ts'
 import { readText } from '../../text-encoding.ts'
 
-/** A row of a CSV file that has content. */
+/** A non-empty row of a CSV file. */
 interface TableRow {
-  /** Counted from 1. */
+  /** The 1-based line number. */
   readonly line: number
   readonly text: string
   readonly cells: readonly string[]
@@ -22,7 +22,8 @@ export function readOffsets(file: string, groupId: string): readonly NewOffset[]
   const others: string[] = []
   for (const { line, text, cells } of rows) {
     const origin = `--from-file: line ${line} of ${file}`
-    // The id of this group may have commas without quotation marks. Any other extra cell may be part of a number such as 1,234.
+    // Allow extra cells only if they spell this group's ID, which may contain unquoted commas. Otherwise they could be
+    // a split number such as 1,234.
     const group = cells.slice(0, -3).join(',')
     const isOwn = hasGroups ? [group, group.trim()].includes(groupId) : cells.length === 3
     const isOther = hasGroups && cells.length === 4 && group.trim() !== ''
@@ -54,7 +55,7 @@ function readRows(file: string): readonly TableRow[] {
   }
 }
 
-/** If the first row names the columns, returns the other rows with their cells in the usual order. */
+/** If the first row is a header, removes it and puts the columns into the standard order. */
 function applyHeader(rows: readonly TableRow[]): readonly TableRow[] {
   const titles =
     rows[0]?.cells.map((cell) =>
@@ -72,20 +73,20 @@ function applyHeader(rows: readonly TableRow[]): readonly TableRow[] {
 }
 
 function parseOffset(cells: readonly string[]): NewOffset | null {
-  // An apostrophe marks text for spreadsheets, and no topic name has one.
+  // Spreadsheets mark text with a leading apostrophe. It is safe to strip, because topic names cannot contain one.
   const [topic = '', partition = '', offset = ''] = cells.map((cell) => cell.trim().replace(/^'/, ''))
   const entry = { topic, partition: parseInteger(partition), offset: parseInteger(offset) }
   return topic === '' || Number.isNaN(entry.partition + entry.offset) ? null : entry
 }
 
-/** Spreadsheets write 1234 as "1,234" or "1 234". */
+/** Parses an integer, allowing the digit grouping of spreadsheets: "1,234" or "1 234". */
 function parseInteger(text: string): number {
   return /^(\d{1,15}|\d{1,3}([,\s'’]\d{3}){1,4})$/.test(text) ? Number(text.replaceAll(/\D/g, '')) : Number.NaN
 }
 
 /**
- * Parses a table as spreadsheets save it, without its empty rows and columns. The separator is the tab, the semicolon or the comma, whichever gives the most
- * rows with at least `minColumns`. A cell cannot span lines.
+ * Parses a spreadsheet export, dropping empty rows and columns. The separator is a tab, semicolon or comma, whichever
+ * yields the most rows with at least `minColumns` cells. A cell cannot span lines.
  */
 function parseTable(content: string, minColumns: number): readonly TableRow[] {
   const lines = textLines(content)

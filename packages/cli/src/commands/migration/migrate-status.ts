@@ -24,7 +24,7 @@ interface StatusOptions extends MigrateOptions {
   readonly http?: string
 }
 
-/** Shows the progress of copies and groups. The exit code is 1 if there is a problem. */
+/** Shows the migration progress of mirror topics and groups. Exits with 1 if there is a problem. */
 export async function status(options: StatusOptions): Promise<void> {
   await withClient(options, async (target, connection) => {
     const problems: string[] = []
@@ -47,7 +47,10 @@ export async function status(options: StatusOptions): Promise<void> {
   })
 }
 
-/** When the source is down, what the nodes know matters most. */
+/**
+ * Connects to the source cluster, or records a problem and returns null. The status must still be shown when the source
+ * is down.
+ */
 async function tryOpenSource({ from }: StatusOptions, problems: string[]): Promise<Client | null> {
   if (from === undefined) return null
   return openSource(from).catch((error: unknown) => {

@@ -36,7 +36,7 @@ interface PromoteOptions extends MigrateOptions, ConfirmOptions {
 }
 
 const MAX_PROBLEMS = 20
-/** A response from the source is in flight for a while before a leader records its time. */
+/** A margin for the time between the source sending a response and the leader recording its arrival. */
 const RESPONSE_MS = 1_000
 
 export async function plan(topics: readonly string[], options: StartOptions): Promise<void> {
@@ -124,7 +124,10 @@ export async function promoteTopics(names: readonly string[], options: PromoteOp
   })
 }
 
-/** Offsets are not copied after the promotion. A failure here must not make the promotion look failed. */
+/**
+ * Warns about groups whose position differs at the source, because offsets are not copied after promotion. Errors are
+ * ignored, so that the promotion does not appear to have failed.
+ */
 async function warnOfGroups(source: Client, target: Client, topics: readonly MovedTopic[]): Promise<void> {
   const groups = await groupProgress(source, target, topics).catch(() => [])
   for (const { group, state } of groups)
@@ -141,12 +144,12 @@ async function warnOfGroups(source: Client, target: Client, topics: readonly Mov
     )
 }
 
-/** What the promotion of a copy without its source leaves behind. */
+/** The records that are lost when a mirror topic is promoted while its source is unavailable. */
 interface Loss extends CopyEnds {
   readonly topic: string
-  /** The number of records that the source reported and the copy lacks; null if a leader does not know. */
+  /** The number of source records known to be missing from the mirror topic, or null if a leader cannot tell. */
   readonly missing: number | null
-  /** Any other missing records reached the source after this time; null as above. */
+  /** Records that reached the source after this time may be missing too. Null if a leader cannot tell. */
   readonly since: string | null
 }
 
@@ -158,7 +161,7 @@ async function promoteLost(names: readonly string[], options: PromoteOptions): P
     const { copies } = migrationState(topics, await nodeViews(target, connection, options.http))
     const ends = await withProgress('Waiting for replication', () => settledEnds(target, topics))
     if (ends.some(({ isSettled }) => !isSettled)) commandProcess().exitCode = 1
-    // Printed first: the information is gone after the promotion, and the command may be interrupted.
+    // Print the losses first, because promotion discards this information and the command may be interrupted.
     for (const [at, copy] of copies.entries()) {
       const loss = { topic: copy.name, ...(ends[at] as CopyEnds), ...computeLoss(copy, requestedMs) }
       if (options.json === true) printJson(loss)
@@ -219,7 +222,8 @@ export async function migrateBack(names: readonly string[], options: MigrateOpti
       note(
         `If you have stopped the scheduler of the source, start it again. On Millrace: ${schedulerCommand(topic, 'true')}`,
       )
-    // After the promotion the producers go back first, while the groups keep consuming here.
+    // Active groups are expected after a promotion: the producers move back first, while the groups keep consuming
+    // here.
     const isIncomplete = reading.length > 0 && topics.some(({ isPromoted }) => !isPromoted)
     if (problems.length > 0 || isIncomplete) commandProcess().exitCode = 1
   })

@@ -27,15 +27,15 @@ export interface DemoOptions {
   readonly seed: number
   /** How long the demo runs. Default: until a signal. */
   readonly seconds?: number
-  /** Whether to cause faults, or the seconds before each of their steps. */
+  /** Enables fault injection. A number is the pause before each step, in seconds. */
   readonly break?: true | number
   readonly json?: boolean
 }
 
-/** Where the ride company runs. */
+/** The cluster on which the demo runs. */
 interface DemoCluster {
   readonly connection: ConnectionOptions
-  /** Null for a cluster of the user. */
+  /** The cluster that the demo started, or null if it uses an existing cluster. */
   readonly own: DevCluster | null
 }
 
@@ -63,7 +63,7 @@ export async function demo(options: DemoOptions): Promise<void> {
   } finally {
     await cluster.own?.stop()
   }
-  // If the start was interrupted, something still waits for the nodes.
+  // Exit explicitly, because an interrupted startup leaves tasks waiting for the nodes.
   if (stopController.signal.aborted) process.exit()
 }
 
@@ -153,13 +153,13 @@ async function showSummaries(company: RideCompany, reporter: Reporter, signal: A
 
 interface Narration {
   readonly company: RideCompany
-  /** Its address; null without one. */
+  /** The console's address, or null if there is no console. */
   readonly console: string | null
   readonly reporter: Reporter
   readonly signal: AbortSignal
 }
 
-/** Resolves when all faults were caused, or when the demo ends before. */
+/** Injects the demo's faults. Resolves after the last fault, or earlier if the demo ends. */
 async function faultsIn(own: DevCluster | null, pause: true | number, narration: Narration): Promise<void> {
   const { company, console, reporter, signal } = narration
   const pauseMs = 1_000 * (pause === true ? BREAK_SECONDS : pause)
@@ -172,7 +172,7 @@ async function faultsIn(own: DevCluster | null, pause: true | number, narration:
   }
 }
 
-/** Says where the company can be watched. */
+/** Returns a reporter that tells the user where to watch the demo. */
 function announcingReporter(
   { bootstrap, console }: { readonly bootstrap: readonly string[]; readonly console: string | null },
   { drivers, json, commandConfig }: DemoOptions,

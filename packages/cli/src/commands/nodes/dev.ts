@@ -50,7 +50,7 @@ export async function dev(options: DevOptions): Promise<void> {
   const worker = (await cluster.startWorker?.()) ?? null
   const registryPort = layout.nodes[0]?.registry ?? null
   const url = registryPort === null ? null : ownUrl(options.host, registryPort)
-  // A request would wait for the service process to start.
+  // Avoid an HTTP request to the registry if possible, because it would wait for the service process to start.
   const registry = url === null || (await cluster.hasRegistry?.()) ? url : await registryAt(url, clusterId)
   const target = {
     connection: { bootstrap: layout.local },
@@ -64,7 +64,7 @@ export async function dev(options: DevOptions): Promise<void> {
   announce({ ...layout, cluster, topics, worker, registry, console, seconds }, options)
 }
 
-/** A directory with data can make a change risky. Such a change is refused, as on any other cluster. */
+/** Applies a cluster file. If existing data makes a change risky, the change is refused, as on any other cluster. */
 async function applyFile(file: ClusterFile, target: TargetOptions): Promise<void> {
   const { applyCluster } = await import('@millrace/operations')
   const { warnings } = await applyCluster(file, {
@@ -91,7 +91,10 @@ function check({ nodes, port, topic = [] }: DevOptions): void {
     throw new UsageError(`--topic: ${problem}.`, 'Give one name, and repeat the option for more.')
 }
 
-/** The worker for connectors, if there is to be one. Its connectors are read here, so that a mistake in them shows before the nodes start. */
+/**
+ * Returns the Connect worker's options, or null if no worker was requested. Reads the connectors file now, so that
+ * errors are reported before the nodes start.
+ */
 async function workerFor({ connect, connectors }: DevOptions): Promise<DevWorker | null> {
   if (connect === undefined && connectors === undefined) return null
   const port = typeof connect === 'number' ? connect : 8083
@@ -102,7 +105,10 @@ async function workerFor({ connect, connectors }: DevOptions): Promise<DevWorker
   }
 }
 
-/** Refuses to start too few nodes for a majority of the controllers: the cluster would never become available. */
+/**
+ * Throws if `--nodes` is less than a majority of the existing controllers, because the cluster would never become
+ * available.
+ */
 function checkMissingNodes({ data, nodes }: DevOptions): void {
   const before = data === undefined ? [] : nodesWithData(data)
   const running = before.filter((id) => id <= nodes).length
@@ -115,7 +121,10 @@ function checkMissingNodes({ data, nodes }: DevOptions): void {
   printError(`${message}\n`)
 }
 
-/** The server code is loaded only here, after the first message, because this can take a second. */
+/**
+ * Starts the cluster. Loading the server code can take a second, so it happens here, after the first message is
+ * printed.
+ */
 async function start(options: DevOptions, { nodes, local }: DevNodes, worker: DevWorker | null): Promise<DevCluster> {
   const ports = await withVariables(nodes, options)
   const inside = Number(options.nodes === 1)
@@ -147,7 +156,10 @@ async function withVariables(nodes: readonly NodePorts[], { settings }: DevOptio
   return nodes.map((node) => ({ ...node, settings: { ...node.settings, ...given, ...settings } }))
 }
 
-/** Resolves with the id of the cluster when all nodes serve clients, which can take long if they must recover their logs. If a node exits, so does the command. */
+/**
+ * Waits until all nodes serve clients, and returns the cluster ID. Log recovery can make this slow. If a node exits, so
+ * does the command.
+ */
 export async function untilServing(bootstrap: readonly string[], report: (serving: number) => void): Promise<string> {
   await using client = createClient({ bootstrap, clientId: CLIENT_ID, retryTimeoutMs: 0 })
   for (;;) {
@@ -165,14 +177,17 @@ const POLL_INTERVAL_MS = 50
 /** The topic that is created if the user names none. */
 const FIRST_TOPIC = 'hello'
 
-/** Resolves with their names. The topics of the user stay empty. The other one has a few records, so that the first consume prints something. */
+/**
+ * Creates the initial topics and returns their names. The user's topics stay empty. The default topic is seeded with a
+ * few records, so that the first `consume` prints something.
+ */
 async function createTopics(bootstrap: readonly string[], { topic }: DevOptions): Promise<readonly string[]> {
   const names = [...new Set(topic ?? [FIRST_TOPIC])]
   await using client = createClient({ bootstrap, clientId: CLIENT_ID })
   const existing = new Set((await client.admin.listTopics()).map(({ name }) => name))
   for (const name of names.filter((one) => !existing.has(one)))
     await client.admin.createTopic({ name }).catch((error: unknown) => {
-      // A client that was waiting for the port may have created it first.
+      // A client that connected as soon as the port opened may have created the topic already.
       if (!(error instanceof KafkaError) || error.code !== ErrorCode.TOPIC_ALREADY_EXISTS) throw error
     })
   if (topic !== undefined || existing.has(FIRST_TOPIC)) return names
@@ -189,7 +204,7 @@ async function createTopics(bootstrap: readonly string[], { topic }: DevOptions)
 }
 
 function stopAtSignal(cluster: DevCluster, options: DevOptions): void {
-  // The nodes must be stopped also if the terminal was closed and nothing can be printed.
+  // Ignore output errors: the nodes must be stopped even if the terminal has been closed.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined)
   const stop = (): void => {
     if (options.json !== true) print('\nstopping\n')

@@ -13,7 +13,7 @@ interface DiskTestOptions {
   readonly json?: boolean
 }
 
-/** The test must not fill a disk that a node is using. */
+/** The free space that the test requires, so that it cannot fill a disk that a node is using. */
 const MIN_FREE_BYTES = 4 * WORKLOAD_BYTES
 /** The types that Linux reports for tmpfs and ramfs. */
 const MEMORY_FILE_SYSTEMS: ReadonlySet<number> = new Set([0x0102_1994, 0x8584_58f6])
@@ -25,7 +25,7 @@ const VERDICTS = {
   volatile: 'This file system is in memory, and loses all records at a reboot. Use a disk.',
 } as const
 
-/** What a broker can achieve on a disk. */
+/** The performance that a broker can expect from a disk. */
 export interface DiskForecast {
   readonly verdict: keyof typeof VERDICTS
   readonly idleLatencyMs: number
@@ -34,7 +34,7 @@ export interface DiskForecast {
   readonly largeBatchBytesPerSecond: number
 }
 
-/** Measures the disk of a directory, and says what a broker can expect from it. */
+/** Benchmarks the disk that holds a directory, and prints the expected broker performance. */
 export async function testDisk(directory: string, options: DiskTestOptions): Promise<void> {
   watchReader({ outlivesReader: true })
   const stop = new AbortController()
@@ -59,7 +59,7 @@ export async function testDisk(directory: string, options: DiskTestOptions): Pro
 }
 
 async function measureIn(parent: string, durationMs: number, signal: AbortSignal): Promise<DiskFigures> {
-  // The name must not end like that of a partition directory, with a hyphen and digits.
+  // The name must not end with a hyphen and digits, or it would look like a partition directory.
   const directory = await mkdtemp(join(parent, '.millrace-disk-test.'))
   try {
     const onProgress = (text: string): void => note(`${text} ...`)
@@ -76,7 +76,7 @@ async function measureIn(parent: string, durationMs: number, signal: AbortSignal
   }
 }
 
-/** Derives the latency and throughput of produce requests from the figures of their disk. */
+/** Estimates produce latency and throughput from the disk measurements. */
 export function forecast({ smallCommits, largeCommits, appends, commitsBesideAppends }: DiskFigures): DiskForecast {
   const reaches = (p99Ms: number, bytesPerSecond: number): boolean =>
     smallCommits.p99Ms <= p99Ms && appends.bytesPerSecond >= bytesPerSecond

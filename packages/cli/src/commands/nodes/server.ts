@@ -11,9 +11,12 @@ import { onShutdownSignal, SHUTDOWN } from '../../signals.ts'
 
 interface ServerOptions extends SettingsOptions {
   readonly pretty?: boolean
-  /** In bytes. */
+  /** The memory limit in bytes. */
   readonly memory?: number
-  /** The directory of a `millrace dev` without --data. The node deletes its files there when the process that started it has ended. */
+  /**
+   * The temporary directory that `millrace dev` uses without --data. The node deletes its files there when its parent
+   * process exits.
+   */
   readonly temporary?: string
 }
 
@@ -84,13 +87,13 @@ function memoryUsers({
     logDirectories: broker ? logDirs.length : 0,
     listeners: listeners.length,
     controllers: Number(controller),
-    // A console has a registry of its own.
+    // Count one more registry for each console, which has its own.
     registries: Number(registry !== null) + consoles,
     consoles,
   }
 }
 
-/** A node started by `--nodes` responds to its supervisor. */
+/** Answers a request from the supervisor, if this node was started by `--nodes`. */
 async function respond(node: Node | null, { id, path, caller }: NodeRequest): Promise<void> {
   const found = await node?.http?.read(path, caller).catch(() => undefined)
   const response = found === undefined ? null : { ...found, body: [...found.body] }
@@ -109,7 +112,7 @@ class Shutdown {
     this.log = log
     this.orphaned = orphaned
     onShutdownSignal((signal) => this.begin(signal))
-    // If `millrace dev` started this process, its end also stops the node. It is detected by the closed IPC channel.
+    // If `millrace dev` started this process, stop the node when the parent exits, which closes the IPC channel.
     if (process.send === undefined) return
     if (process.connected) process.once('disconnect', () => this.orphan())
     else this.orphan()
@@ -120,7 +123,7 @@ class Shutdown {
     this.begin('SIGHUP')
   }
 
-  /** Called when the node has started. Stops it at once if a signal arrived before. */
+  /** Called once the node has started. Stops it immediately if a signal arrived during startup. */
   started(node: Node): void {
     this.node = node
     if (this.begun) void this.stop(node)
@@ -133,7 +136,7 @@ class Shutdown {
     if (this.node !== null) void this.stop(this.node)
   }
 
-  /** Never rejects. */
+  /** Stops the node. Never rejects. */
   private async stop(node: Node): Promise<void> {
     const failure = await node.stop().then(
       () => null,

@@ -16,20 +16,20 @@ import type { Decode, DecodeOptions } from '../../schemas/consumed-records.ts'
 import { onShutdownSignal } from '../../signals.ts'
 import { startPosition } from '../../start-position.ts'
 
-/** They are kept in memory until they are printed. */
+/** The limit for reading the last records of a topic, which are held in memory until they are printed. */
 const MAX_RECORDS = 100_000
 
 interface Selection {
   readonly topic: string
-  /** Default: all. */
+  /** The partition to read. Defaults to all partitions. */
   readonly partition?: number
   readonly count: number
 }
 
 interface Last {
-  /** In timestamp order; within a partition, in offset order. */
+  /** The records in timestamp order, with offset order preserved within each partition. */
   readonly records: readonly ConsumedRecord[]
-  /** Where the records that come later begin. */
+  /** The positions from which to continue reading after these records. */
   readonly next: readonly (TopicPartition & { readonly from: { readonly offset: number } })[]
 }
 
@@ -37,7 +37,7 @@ interface ConsumeOptions extends ClusterOptions, DecodeOptions {
   readonly partition?: number
   readonly from: string
   readonly tail?: number
-  /** Continue after the last records. */
+  /** Whether to keep consuming after the last records have been printed. */
   readonly follow?: boolean
   readonly untilEnd?: boolean
   readonly count?: number
@@ -86,13 +86,16 @@ export async function consume(topic: string, options: ConsumeOptions): Promise<v
   })
 }
 
-/** Null if nothing shall be decoded. The libraries for schemas are only loaded if they are needed. */
+/** Returns the record decoder, or null if decoding is off. The schema libraries are loaded only when needed. */
 async function decodeFor(options: ConsumeOptions): Promise<Decode | null> {
   if (options.decode !== true && options.keyFormat === undefined && options.valueFormat === undefined) return null
   return (await import('../../schemas/consumed-records.ts')).openDecode(options)
 }
 
-/** Reports why nothing was read. This is not an error: a script may ask for the records that have come since its last call. */
+/**
+ * Tells the user if the start position is past the end. This is not an error, because a script may be polling for new
+ * records.
+ */
 async function reportBeyondEnd(
   { admin }: Client,
   position: readonly ConsumerPosition[],
@@ -105,7 +108,7 @@ async function reportBeyondEnd(
   printError(`No records were read: offset ${offset} is beyond the end offset ${end}.\n`)
 }
 
-/** The client's hint names client options, which this command does not have. */
+/** Replaces the hint of an out-of-range error, because it mentions client options that this command lacks. */
 function withOwnAdvice(error: unknown, topic: string): unknown {
   if (!(error instanceof KafkaError) || error.code !== ErrorCode.OFFSET_OUT_OF_RANGE) return error
   const fix = `Use --from earliest, or check the offset range: millrace topic describe ${commandText(topic)}`
@@ -123,7 +126,7 @@ function renderDecoded(records: readonly DecodedRecord[], options: ConsumeOption
   return options.json === true ? jsonLines(records) : render(records.map(asPlainRecord), options)
 }
 
-/** Reads the last records of a topic, in all partitions together. */
+/** Reads the last `count` records of a topic, counted across all partitions. */
 async function lastRecords(client: Client, { topic, partition, count }: Selection): Promise<Last> {
   if (count > MAX_RECORDS)
     throw new UsageError(`--tail: ${count} is too many.`, `Use at most ${MAX_RECORDS}, or --from offset:N or a time.`)

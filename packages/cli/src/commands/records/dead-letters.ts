@@ -44,7 +44,7 @@ export async function listDeadLetters(topic: string, options: FilterOptions): Pr
   })
 }
 
-/** A mistyped position would let through the record that it should exclude. */
+/** Validates the `--except` positions, because a typo would let through the record that the user meant to exclude. */
 async function checkExclusions({ admin }: Client, topic: string, { except = [] }: FilterOptions): Promise<void> {
   for (const { partition, offset } of except) {
     const [end] = await boundaryOffsets(admin, [{ topic, partition }], 'latest')
@@ -56,7 +56,10 @@ async function checkExclusions({ admin }: Client, topic: string, { except = [] }
   }
 }
 
-/** A topic or a period without dead letters is a result. A cause, a position or an origin that does not exist is an error. */
+/**
+ * Reports that no dead letters matched. An empty topic or time range is not an error, but an unknown cause, position or
+ * origin is.
+ */
 async function reportNoMatch(client: Client, topic: string, options: FilterOptions): Promise<void> {
   const { cause, at, origin, since, until } = options
   if (origin !== undefined) await requireTopic(client, origin)
@@ -107,7 +110,7 @@ export async function showDeadLetters(topic: string, options: ShowOptions): Prom
     let count = 0
     for await (const letter of client.deadLetters.read(topic, filter)) {
       if (count === options.limit && count > 0) return note('There are more dead letters. --limit 0 prints all.')
-      // The schemas belong to the subjects of the origin.
+      // Decode as a record of the original topic, because the schemas are registered under that topic's subjects.
       const decoded = await decode({ ...letter, topic: letter.origin ?? letter.topic })
       if (options.json === true) await writeOut(letterJson(letter, decoded))
       else await writeOut(`${count === 0 ? '' : '\n'}${letterText(letter, decoded)}`)
@@ -157,7 +160,7 @@ export async function sendDeadLettersBack(topic: string, options: SendOptions): 
     report(progress)
   }
   const sendOptions = { ...buildFilter(options), origin, dryRun, rate, onProgress, signal: stopping.signal }
-  // Ends the open transaction, which would otherwise block the consumers of the origin until its timeout.
+  // On a signal, end the open transaction. Otherwise it would block the original topic's consumers until it times out.
   onShutdownSignal(() => stopping.abort())
   const result = await withClient(options, async (client) => {
     await checkExclusions(client, topic, options)
@@ -203,7 +206,7 @@ function printResult({ dryRun, sent, origin, skipped, groups, uncheckedGroups, c
 }
 
 function buildFilter({ cause, origin, at, except, since, until }: FilterOptions): DeadLetterFilter {
-  // An unset shell variable must not select everything.
+  // Reject empty filters, so that an unset shell variable does not select everything.
   for (const [name, text] of Object.entries({ cause, origin }))
     if (text === '') throw new UsageError(`--${name} is empty`, 'Use a value that millrace dead-letters list shows.')
   return {
@@ -229,7 +232,7 @@ function parseTimeOption(option: string, text: string | undefined): number | und
 
 const PROGRESS_MS = 5_000
 
-/** Prints a line on standard error every few seconds of a long call. */
+/** Returns a callback that prints progress on standard error every few seconds. */
 function progressLines(): (progress: DeadLetterProgress) => void {
   let shownAt = performance.now()
   return ({ read, total, sent }) => {

@@ -17,7 +17,7 @@ import type { Encode, EncodeOptions, RecordEncoder } from '../../schemas/record-
 import { signalExitCode, onShutdownSignal } from '../../signals.ts'
 import { BYTES, decodeInput, LineNotes } from '../../text-encoding.ts'
 
-/** How much of the first and last line is inspected. */
+/** How many bytes of the first and last lines are inspected to detect a JSON document. */
 const EDGE_BYTES = 200
 
 interface ProduceOptions extends ClusterOptions, EncodeOptions, DeliveryOptions {
@@ -34,7 +34,7 @@ interface ProduceOptions extends ClusterOptions, EncodeOptions, DeliveryOptions 
   readonly compression: Codec
 }
 
-/** After a signal the command waits this long for the acknowledgements of records that were sent. */
+/** How long to wait for outstanding acknowledgements after a signal. */
 const LAST_ACKNOWLEDGEMENTS_MS = 5_000
 
 /** Writes one record with --value, or one for each line of standard input. */
@@ -57,7 +57,7 @@ export async function produce(topic: string, options: ProduceOptions): Promise<v
   const base = headers.length === 0 ? target : { ...target, headers }
   const encoder = await encoderFor(topic, options)
   const work = async (client: Client): Promise<void> => {
-    // A record would wait for an unreachable cluster until its delivery timeout.
+    // Connect first to fail fast. If the cluster is unreachable, a send would wait until its delivery timeout.
     await client.connect()
     const producer = client.producer({ acks, compression: options.compression })
     if (options.value === undefined) return produceInput(producer, { ...options, encoder }, base)
@@ -81,7 +81,10 @@ export async function produce(topic: string, options: ProduceOptions): Promise<v
   await withClient(options, work, { outlivesReader: true })
 }
 
-/** Whether a pipe or a file with content is standard input. It is not read, because it may belong to a loop of the shell. */
+/**
+ * Whether standard input is a pipe or a non-empty file. This reads nothing, because the input may belong to an
+ * enclosing shell loop.
+ */
 function hasInput(): boolean {
   try {
     const kind = fstatSync(commandProcess().stdin.fd)
@@ -91,7 +94,7 @@ function hasInput(): boolean {
   }
 }
 
-/** The libraries for schemas are only loaded if an option needs them. */
+/** Returns the record encoder. The schema libraries are loaded only if an option needs them. */
 async function encoderFor(topic: string, options: ProduceOptions): Promise<RecordEncoder> {
   const { keyFormat, valueFormat, keySchema, schema, reference, message, hasRegistry } = options
   const given = keyFormat ?? valueFormat ?? keySchema ?? schema ?? reference ?? message
@@ -110,7 +113,7 @@ async function produceInput(
 ): Promise<void> {
   const { stdin } = commandProcess()
   if (stdin.isTTY) printError('Type records, one per line. Ctrl-D ends the input.\n')
-  // After a failure the remaining lines of a file are counted. A pipe is closed, because it may never end.
+  // After a failure, we read the rest of a file to count its lines. A pipe may never end, so we close it instead.
   const kind = fstatSync(stdin.fd)
   if (kind.isDirectory()) throw new UsageError('Standard input is a directory.', 'Give a file, or pipe lines into it.')
   const isFile = kind.isFile()
@@ -145,7 +148,7 @@ async function produceInput(
   if (advice !== null) note(advice)
   if (unreadable !== null) throw unreadable
   if (problem === null) return
-  // After a signal the process ends with the signal's exit code.
+  // After a signal, only print the error, so that the process exits with the signal's exit code.
   if (isEnding) return report(problem)
   throw problem
 }
@@ -192,7 +195,10 @@ function lineSplitter(
   }
 }
 
-/** Detects input that is one JSON document, which `produce` would not split into the records that the user expects. */
+/**
+ * Detects input that is a single JSON document. `produce` splits input by line, which is probably not what the user
+ * wants then.
+ */
 class JsonDocument {
   private first: Buffer | null = null
   private last: Buffer | null = null
@@ -203,7 +209,10 @@ class JsonDocument {
     else this.last = line
   }
 
-  /** Null for other input. `hasSchema`: an array on one line is a value that the schema has checked. */
+  /**
+   * Returns a hint if the input was a JSON document, or else null. With `hasSchema`, a one-line array needs no hint,
+   * because the schema accepted it as a value.
+   */
   advice({ hasSchema }: { readonly hasSchema: boolean }): string | null {
     const { first, last } = this
     if (first === null) return null

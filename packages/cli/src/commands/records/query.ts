@@ -41,7 +41,7 @@ interface QueryOptions extends ClusterOptions, RegistryOptions {
   readonly bytesWithLength?: boolean
 }
 
-/** Prints the rows of a statement, and on standard error how much was read for them. */
+/** Runs a SQL statement and prints its rows. Scan statistics go to standard error. */
 export async function query(sql: string, options: QueryOptions): Promise<void> {
   const bounds = {
     sinceMs: options.since === undefined ? undefined : duration('--since', options.since),
@@ -61,7 +61,7 @@ export async function query(sql: string, options: QueryOptions): Promise<void> {
   })
   const stopController = new AbortController()
   onShutdownSignal((signal) => {
-    // An interrupt is the only way to end --follow; any other query is left without a result.
+    // An interrupt is the normal way to end --follow. For any other query it is a failure.
     if (options.follow !== true) commandProcess().exitCode = signalExitCode(signal)
     stopController.abort()
   })
@@ -87,7 +87,7 @@ export async function query(sql: string, options: QueryOptions): Promise<void> {
   })
 }
 
-/** Shows in a terminal how much was read, once a second. */
+/** Shows the scan progress once a second if the output is a terminal. */
 function progressLine(): { readonly onProgress: (seen: ScanStats) => void; readonly clear: () => void } {
   const { stderr } = commandProcess()
   if (!stderr.isTTY) return { onProgress: () => {}, clear: () => {} }
@@ -127,7 +127,7 @@ function follow(client: Client, sql: string, { sinceMs, format, ...options }: Fo
   return followQuery(client, sql, { ...options, from, onRows, onNote })
 }
 
-/** A result is meaningful only with the number of records it covers. */
+/** Prints how many records were scanned, so that the user knows what the result covers. */
 function report({ topic, records, ofRecords, bytes, firstMs, lastMs }: ScanStats): void {
   const times = firstMs === null || lastMs === null ? '' : `, from ${utc(firstMs)} to ${utc(lastMs)}`
   note(`Read ${countText(records)} of ${pluralize(ofRecords, 'record')} of ${topic}, ${sizeText(bytes)}${times}.`)
@@ -138,7 +138,7 @@ function withAdvice(one: ResultNote, { maxRecords }: { readonly maxRecords?: num
   return { ...one, message: `${one.message} For others use --since 1h, --limit 100000 or --from earliest.` }
 }
 
-/** Standard output has only rows, also with --json. */
+/** Prints a note on standard error, so that standard output has only rows, even with --json. */
 function printNote(one: ResultNote, format: RowFormat): void {
   note(format === 'json' ? JSON.stringify({ note: one }) : one.message)
 }
@@ -153,14 +153,14 @@ const LIMITS = {
   memory: 'Read less with --since or --limit, or select less in the statement.',
 }
 
-/** The hint names options of this command. */
+/** Rewrites the error's hint in terms of this command's options. */
 function withOptions(error: unknown): unknown {
   if (error instanceof QueryLimitError)
     return new MillraceError(error.code, error.message, { cause: error, fix: LIMITS[error.limit] })
   return /schema registry/.test((error as Error).message) ? toCliError(error) : error
 }
 
-/** The titles of the columns come with the first rows, or with the end of an empty result. */
+/** Returns a printer that writes the column titles before the first rows, or at the end if the result is empty. */
 function rowPrinter(format: RowFormat): RowPrinter {
   if (format === 'json') return jsonRows
   let isFirst = true

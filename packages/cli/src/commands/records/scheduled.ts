@@ -41,10 +41,10 @@ interface ReleaseOptions extends ReadOptions, ConfirmOptions {
 
 const PROGRESS_MS = 5_000
 const MAX_CELL_CHARACTERS = 60
-/** `printTable` has all rows in memory. */
+/** Limits the size of a table, because `printTable` holds all rows in memory. */
 const TABLE_ROWS = 10_000
 
-/** Prints the figures of each topic that has a schedule. */
+/** Prints a summary for each topic that has a schedule. */
 export async function listSchedules(options: ReadOptions): Promise<void> {
   const summaries: ScheduleSummary[] = []
   await withClient(options, async (client) => {
@@ -68,7 +68,7 @@ export async function listSchedules(options: ReadOptions): Promise<void> {
   )
 }
 
-/** Prints the first waiting records of a topic. */
+/** Prints the first pending scheduled records of a topic. */
 export async function listScheduled(topic: string, options: ListOptions): Promise<void> {
   const decode = await openDecoder(options)
   const limit = options.limit === 0 ? Infinity : options.limit
@@ -100,7 +100,10 @@ export async function showScheduled(topic: string, id: string, options: ReadOpti
   })
 }
 
-/** Cancels nothing if one of the IDs is not waiting. A user who may only write cannot know that. */
+/**
+ * Cancels scheduled records. If any ID is not pending, nothing is cancelled. This check is skipped for a user who may
+ * not read the schedule.
+ */
 export async function cancelScheduled(
   topic: string,
   given: readonly string[],
@@ -129,7 +132,7 @@ export async function cancelScheduled(
   })
 }
 
-/** Releases nothing if one of the IDs is not waiting. */
+/** Releases scheduled records for immediate delivery. If any ID is not pending, nothing is released. */
 export async function releaseScheduled(
   topic: string,
   given: readonly string[],
@@ -178,7 +181,10 @@ function confirmRelease(topic: string, count: number, options: ConfirmOptions): 
   return confirm(options, { question: `Release ${records}?`, effects: () => effects })
 }
 
-/** Uses the list of topics, because a request by name would create the schedule topic. Rejects for an unknown topic. */
+/**
+ * Whether the topic has a schedule topic. Rejects for an unknown topic. It lists all topics, because requesting the
+ * schedule topic by name would auto-create it.
+ */
 async function hasSchedule({ admin }: Client, topic: string): Promise<boolean> {
   const topics = await admin.listTopics()
   if (scheduledTargets(topics).includes(topic)) return true
@@ -188,7 +194,7 @@ async function hasSchedule({ admin }: Client, topic: string): Promise<boolean> {
   })
 }
 
-/** Reports its progress, and what it has left out. */
+/** Reads a topic's schedule, printing its progress and anything that was skipped. */
 async function read(client: Client, topic: string, { timeout }: ReadOptions): Promise<ScheduleReader> {
   const timeoutMs = parseDuration(timeout)
   if (!(timeoutMs > 0))
@@ -212,7 +218,7 @@ function unreadText(topic: string, { offsets, reason }: UnreadPart): string {
   return `The schedule of ${topic} was read without its last ${pluralize(offsets, 'offset')}, because ${why}. Records may be missing, or no longer waiting.`
 }
 
-/** Reads a schedule in which all of these IDs must be waiting. */
+/** Reads a topic's schedule, and throws unless all of these IDs are pending. */
 async function readWith(
   client: Client,
   { topic, ids }: { readonly topic: string; readonly ids: readonly string[] },
@@ -242,7 +248,7 @@ function notWaitingError(topic: string, ids: readonly string[]): MillraceError {
   })
 }
 
-/** For the decoder, which needs only the topic and the content. */
+/** Converts a schedule entry to a record for the decoder, which uses only the topic and the content. */
 function toRecord({ topic, key, value, headers, scheduledMs }: ScheduleEntry): ConsumedRecord {
   return { topic, partition: 0, offset: 0, timestamp: scheduledMs, key, value, headers }
 }

@@ -18,7 +18,7 @@ interface ListOptions extends ClusterOptions {
   readonly openFor?: string
 }
 
-/** Transactional ids, or partitions. */
+/** The options that select transactions, either by transactional ID or by partition. */
 interface ChoiceOptions extends ClusterOptions, ConfirmOptions {
   readonly topic?: readonly string[]
 }
@@ -46,7 +46,7 @@ function parseState(text: string): string {
   return found
 }
 
-/** Shows the state of a transactional id, or which transactions hold back the readers of partitions. */
+/** Shows the state of transactional IDs, or the open transactions that block the consumers of the given partitions. */
 export async function describeTransactions(ids: readonly string[], options: ChoiceOptions): Promise<void> {
   checkChoice(ids, options)
   await withClient(options, async ({ admin }) => {
@@ -104,7 +104,7 @@ export async function abortTransactions(ids: readonly string[], options: ChoiceO
 async function abortByIds(admin: Admin, ids: readonly string[], options: ChoiceOptions): Promise<void> {
   const found = await admin.transactions.describe(ids)
   const idle = found.filter(({ startedAt }) => startedAt === null)
-  // To fence a producer without a transaction would stop it for nothing.
+  // Refuse IDs without an open transaction, because fencing would stop their producers for no benefit.
   if (idle.length > 0)
     throw new MillraceError(
       'REQUEST_REFUSED',
@@ -148,7 +148,7 @@ async function abortHanging(admin: Admin, options: ChoiceOptions): Promise<void>
       )
 }
 
-/** No producer can commit a transaction that is older. */
+/** Returns `transaction.max.timeout.ms`. A transaction older than this can no longer be committed. */
 async function maxTransactionTimeoutMs(admin: Admin): Promise<number> {
   const { brokers } = await admin.describeCluster()
   const configs = await admin.brokerConfigs(brokers[0]?.id ?? 0)
@@ -165,7 +165,7 @@ function nothingHangs(open: readonly PartitionTransaction[]): MillraceError {
   })
 }
 
-/** An id that begins with a dash would be an option. */
+/** Formats IDs for a command line, adding `--` if an ID starts with a dash and would be parsed as an option. */
 function idsInCommand(ids: readonly string[]): string {
   return [...(ids.some((id) => id.startsWith('-')) ? ['--'] : []), ...ids.map(commandText)].join(' ')
 }

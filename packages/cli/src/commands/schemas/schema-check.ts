@@ -7,7 +7,7 @@ import type { DirectorySchema } from '../../schemas/schema-directory.ts'
 import { compareUnregistered, usesUnregistered, withUnregistered } from '../../schemas/unregistered.ts'
 import { eachSchema } from './schema.ts'
 
-/** What a registry says about a part of a schema. */
+/** A problem that the registry found in a schema. */
 interface Problem {
   /** The rule, such as READER_FIELD_MISSING_DEFAULT_VALUE; null if the registry names none. */
   readonly type: string | null
@@ -15,15 +15,15 @@ interface Problem {
   readonly description: string
 }
 
-/** Why a version and the new schema are incompatible. */
+/** The incompatibilities between the new schema and one existing version. */
 interface Conflict {
   readonly version: number
-  /** Who would fail, as a sentence. */
+  /** A sentence that says which clients would break. */
   readonly affected: string
   readonly problems: readonly Problem[]
 }
 
-/** Reports whether schemas could be registered. The exit code is 1 if one could not. */
+/** Checks whether the registry would accept the schemas. Exits with 1 if it would reject any. */
 export async function checkSchemas(first: string, files: readonly string[], options: GivenOptions): Promise<void> {
   const given = givenSchemas('millrace schema check', first, files, options)
   await withRegistry(options, async ({ admin }) => {
@@ -56,12 +56,15 @@ export async function checkSchemas(first: string, files: readonly string[], opti
   })
 }
 
-/** Finds the incompatibilities between the schema and a version. Without a version it only reads the schema, and throws if it cannot be used. */
+/**
+ * Finds the incompatibilities between the schema and an existing version. If `version` is null, only parses the schema
+ * and throws if it is invalid.
+ */
 type CompatibilityCheck = (version: number | null) => Promise<Verdict>
 
 interface Verdict {
   readonly problems: readonly Problem[]
-  /** What the change can break although the registry accepts it. */
+  /** Changes that the registry accepts but that can still break clients. */
   readonly warnings: readonly Problem[]
 }
 
@@ -73,7 +76,7 @@ interface Comparison {
 
 const NOTHING: Comparison = { versions: [], conflicts: [], warnings: [] }
 
-/** Compares a schema with the versions that the level names: the latest, or all of them. */
+/** Compares a schema with the latest version or with all versions, depending on the compatibility level. */
 async function compareVersions(
   all: readonly number[],
   level: CompatibilityLevel,
@@ -117,9 +120,11 @@ async function listVersions(admin: SchemaRegistry['admin'], subject: string): Pr
   })
 }
 
-/** `{errorType:'…', description:'…', path:'…'}`, with single or double quotation marks, as registries write it. */
+/** Matches a registry's problem message, `{errorType:'…', description:'…', path:'…'}`, with single or double quotes. */
 const PROBLEM = /^\{errorType:(['"])(\w+)\1, *description:(['"])(.*?)\3(?:, *(?:path|additionalInfo):(['"])(.*)\5)?\}$/s
-/** Parts of the response that are about the comparison: the old schema, its version, the level. */
+/**
+ * Matches the messages that give context (the old schema, its version, the compatibility level) instead of a problem.
+ */
 const CONTEXT = /^\{(?:oldSchema|oldSchemaVersion|validateFields|compatibility):/
 
 function parseProblem(text: string): Problem | null {
@@ -130,7 +135,10 @@ function parseProblem(text: string): Problem | null {
   return { type, path: location, description }
 }
 
-/** Whose records nobody can read any more. With FULL both sides must read each other, and only the description tells which one cannot. */
+/**
+ * Describes which consumers could no longer read which records. FULL checks both directions, so the failing direction
+ * is inferred from the problem's description.
+ */
 function affectedBy(level: CompatibilityLevel, version: number, problems: readonly Problem[]): string {
   const newReaders = `Consumers with the new schema cannot read the records that were written with version ${version}.`
   const oldReaders = `Consumers with version ${version} cannot read the records that are written with the new schema.`
@@ -142,7 +150,10 @@ function affectedBy(level: CompatibilityLevel, version: number, problems: readon
   return `Clients with version ${version} and clients with the new schema cannot read all of each other’s records.`
 }
 
-/** The side that reads, in the words of our registry and in those of Confluent's about missing defaults. */
+/**
+ * Extracts which schema (new or old) is the reader from a problem description. Matches our registry's messages, and
+ * Confluent's message for a missing default.
+ */
 const READER = /^the (new|old) schema's (?:field|enum|union)|in the (new|old) schema has no default value/
 
 function formatCompatible(level: CompatibilityLevel, versions: readonly number[]): string {

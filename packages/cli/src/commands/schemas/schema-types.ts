@@ -10,7 +10,7 @@ interface TypesOptions extends RegistryOptions {
   readonly output?: string
 }
 
-/** Writes the TypeScript types of the latest schemas, of all subjects if none is given. */
+/** Generates TypeScript types for the latest schemas of the given subjects, or of all subjects by default. */
 export async function writeSchemaTypes(
   subjects: readonly string[],
   { output, ...options }: TypesOptions,
@@ -35,7 +35,7 @@ export async function writeSchemaTypes(
   else if (output === undefined) await writeOut(source)
 }
 
-/** Registries also keep schemas that no client can use. They are reported and left out. */
+/** Whether types can be generated for a schema. A registry can hold invalid schemas, which are reported and skipped. */
 async function isUsable(schema: SubjectSchema): Promise<boolean> {
   try {
     await typeScriptOf([schema])

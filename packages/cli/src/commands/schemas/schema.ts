@@ -26,7 +26,7 @@ export interface ShowOptions extends RegistryOptions {
   readonly id?: number
 }
 
-/** Prints a schema. What is said about it goes to standard error, so that the output can become a file. */
+/** Prints a schema. Its metadata goes to standard error, so that standard output can be redirected to a file. */
 export async function showSchema(subject: string | undefined, options: ShowOptions): Promise<void> {
   if ((subject === undefined) === (options.id === undefined))
     throw new UsageError(
@@ -57,7 +57,7 @@ function printSchema({ type, schema }: Pick<RegisteredSchema, 'type' | 'schema'>
   commandProcess().stdout.write(exactText(`${type === 'PROTOBUF' ? schema.trimEnd() : indentJson(schema)}\n`, '\n\t'))
 }
 
-/** Breaks JSON into lines and indents them. All values stay as they are written, also numbers that a program would round. */
+/** Pretty-prints JSON without parsing its values, so that large numbers are not rounded. */
 function indentJson(json: string): string {
   const parts = json.match(/"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s{}[\],:"]+/g) ?? []
   let depth = 0
@@ -76,7 +76,10 @@ function indentJson(json: string): string {
   return text
 }
 
-/** Registers files under a subject, one after the other, or each file of a directory under its own name. */
+/**
+ * Registers the given files under one subject, in order. For a directory, registers each file under a subject named
+ * after it.
+ */
 export async function registerSchemas(first: string, files: readonly string[], options: GivenOptions): Promise<void> {
   const given = givenSchemas('millrace schema register', first, files, options)
   await withRegistry(options, async ({ admin }) => {
@@ -96,7 +99,10 @@ export async function registerSchemas(first: string, files: readonly string[], o
   })
 }
 
-/** Does something with one of several schemas. If the registry rejects it the others still follow, and the exit code is 1. */
+/**
+ * Runs an action for one schema of a list. If the registry rejects the schema, sets exit code 1 and lets the remaining
+ * schemas proceed.
+ */
 export async function eachSchema(
   { subject, path }: DirectorySchema,
   { json }: RegistryOptions,
@@ -119,11 +125,14 @@ export interface DeleteOptions extends RegistryOptions, ConfirmOptions {
   readonly ifExists?: boolean
 }
 
-/** Codes for a subject or version that does not exist, and for one that is deleted already. */
+/** The registry's error codes for an unknown subject or version. The next set covers those that are already deleted. */
 const GONE: ReadonlySet<number> = new Set([40401, 40402])
 const DELETED: ReadonlySet<number> = new Set([40404, 40406])
 
-/** Deletes a subject or one of its versions. With `permanent` it also completes a call that was interrupted between its two steps. */
+/**
+ * Deletes a subject or one version. A `permanent` deletion takes two steps (soft, then hard), and can be rerun if it
+ * was interrupted between them.
+ */
 export async function deleteSchema(subject: string, options: DeleteOptions): Promise<void> {
   const { version, permanent = false, ifExists = false, json } = options
   const what = version === undefined ? displayName(subject) : `version ${version} of ${displayName(subject)}`

@@ -32,9 +32,9 @@ interface Resource {
   readonly resourceName: string
 }
 
-/** The name of the only resource of the type cluster. */
+/** The fixed name of the cluster resource in ACLs. */
 const CLUSTER_NAME = 'kafka-cluster'
-/** The options of `--for`, by the parameter of `aclsFor`. */
+/** Maps each parameter of `aclsFor` to the option that sets it when `--for` is used. */
 const APPLICATION_FLAGS: Readonly<Record<string, string>> = {
   topics: '--topic',
   tables: '--table',
@@ -57,7 +57,7 @@ export async function listAcls(options: AclOptions): Promise<void> {
   await withClient(options, async ({ admin }) => printAcls(await admin.acls.list(filter), options))
 }
 
-/** Adds an ACL for each resource and operation, or those of a kind of application. */
+/** Adds an ACL for each resource and operation, or the ACLs that a kind of application needs (`--for`). */
 export async function addAcls(options: AclOptions): Promise<void> {
   const acls = buildAcls(options)
   if (options.dryRun === true) return printAcls(acls, options)
@@ -69,7 +69,7 @@ export async function addAcls(options: AclOptions): Promise<void> {
   })
 }
 
-/** Removes exactly the ACLs that the same options add. */
+/** Removes exactly the ACLs that `addAcls` would add for the same options. */
 export async function removeAcls(options: AclOptions & ConfirmOptions): Promise<void> {
   const acls = buildAcls(options)
   await withClient(options, async ({ admin }) => {
@@ -86,7 +86,7 @@ export async function removeAcls(options: AclOptions & ConfirmOptions): Promise<
     const missing = acls.filter((_, at) => matches[at]?.length === 0)
     if (missing.length === 0) return
     const problem = `No matching ACL was found: ${missing.map(aclText).join('; ')}.`
-    // Applications of one user share some ACLs, so the removal of another may have taken those.
+    // A user's applications share some ACLs, so the missing ACLs may have been removed along with another application.
     if (options.ifExists === true || (options.for !== undefined && removed.length > 0)) return note(problem)
     throw new MillraceError('REQUEST_REFUSED', problem, {
       fix: 'Compare the options with millrace acl list, or add --if-exists.',
@@ -162,7 +162,7 @@ function applicationAcls(kind: ApplicationKind, user: string, options: AclOption
   }
 }
 
-/** A name with a type, such as `Group:x`, is used as it is. */
+/** Prefixes a name with `User:`, unless it already has a principal type such as `Group:x`. */
 function toPrincipal(user: string): string {
   return /^[A-Za-z]+:./.test(user) ? user : `User:${user}`
 }

@@ -18,11 +18,11 @@ interface EntityOptions extends ClusterOptions {
   readonly ipDefaults?: boolean
 }
 
-/** Those that limit bytes take sizes such as 10MB. */
+/** The quotas that accept sizes such as 10MB. */
 const BYTE_RATES: ReadonlySet<string> = new Set(['producer_byte_rate', 'consumer_byte_rate'])
 const NAMES = [...BYTE_RATES, 'request_percentage', 'controller_mutation_rate', 'connection_creation_rate'] as const
 
-/** Lists the quotas in which the given names occur, or all. */
+/** Lists all quotas, or only those whose entity includes the given names. */
 export async function listQuotas(options: EntityOptions): Promise<void> {
   await withClient(options, async ({ admin }) => {
     const found = await admin.quotas.list(parseEntity(options))
@@ -37,7 +37,7 @@ function toRows({ entity, quotas }: ClientQuotas): (string | number)[][] {
   return Object.entries(quotas).map(([quota, limit]) => [...names, quota, limit])
 }
 
-/** Sets some limits of an entity; its others stay. */
+/** Sets the given quotas of an entity, and leaves its other quotas unchanged. */
 export async function setQuotas(limits: readonly string[], options: EntityOptions): Promise<void> {
   const entity = oneEntity(options)
   const quotas = Object.fromEntries(Object.entries(pairs(limits)).map(([name, text]) => [name, parseLimit(name, text)]))
@@ -57,13 +57,13 @@ function parseLimit(name: string, text: string): number {
   try {
     return BYTE_RATES.has(name) ? parseRate(text) : positive(text)
   } catch {
-    // The message below names the quota.
+    // Fall through to the error below, which includes the quota's name.
   }
   const example = BYTE_RATES.has(name) ? 'a size per second, such as 10MB' : 'a positive number'
   throw new UsageError(`${name}: "${text}" is not a valid limit`, `Give ${example}.`)
 }
 
-/** Removes some limits of an entity, or all that it has. */
+/** Removes the named quotas of an entity, or all of its quotas if none are named. */
 export async function removeQuotas(names: readonly string[], options: EntityOptions & ConfirmOptions): Promise<void> {
   const entity = oneEntity(options)
   names.forEach(checkName)

@@ -35,7 +35,7 @@ interface Topology {
   readonly nodes?: number
   readonly port?: number
   readonly hosts?: string
-  /** Empty for none. */
+  /** The addresses for clients in another network, or an empty string for none. */
   readonly external?: string
   readonly containers?: boolean
 }
@@ -47,7 +47,10 @@ interface InitOptions extends Topology, Extras {
 const NODES = 3
 const MAX_NODES = 99
 const OWNER_ONLY = 0o600
-/** The user in a container is not the file's owner. The directory's mode keeps other users out. */
+/**
+ * Files for containers must be world-readable, because the container's user does not own them. The directory's mode
+ * keeps other users out.
+ */
 const ALL = 0o644
 const CA_FILE = 'authority.pem'
 const CA_KEY_FILE = 'authority-key.pem'
@@ -55,8 +58,10 @@ const ADMIN = 'admin.properties'
 const EXTERNAL_ADMIN = 'admin-external.properties'
 
 /**
- * Writes everything that a secured cluster needs into a directory. Rerunning it there, with the same options or none, renews the node certificates under the
- * same CA and keeps all other settings. If the nodes or the administrator differ, the files are regenerated and the old ones are kept as backups.
+ * Writes everything that a secured cluster needs into a directory.
+ *
+ * A rerun with the same options, or with none, renews the node certificates under the same CA and keeps all other
+ * settings. If the nodes or the administrator have changed, it regenerates the files and keeps the old ones as backups.
  */
 export function initSecurity(dir: string, options: InitOptions): void {
   watchReader({ outlivesReader: false })
@@ -78,11 +83,12 @@ export function initSecurity(dir: string, options: InitOptions): void {
   const password = known?.administrator.name === admin ? known.administrator.password : newPassword()
   const administrator = { name: admin, password }
   const mode = topology.containers === true ? ALL : OWNER_ONLY
-  // Without its key a certificate could not be used by the next attempt, if this one is interrupted.
+  // Write the key first. If this run is interrupted, the next run could not use a certificate without its key.
   write(join(path, CA_KEY_FILE), ca.key)
   write(join(path, CA_FILE), ca.certificate)
   const forAdmin = clientProperties(bootstrap, ca.certificate, administrator)
-  // It names all nodes, so that the next attempt makes the rest of them, if this one is interrupted.
+  // Write the administrator's files before the node files. They list all nodes, so a rerun after an interruption can
+  // create the missing nodes.
   const forExternal = clientProperties(external, ca.certificate, administrator)
   if (known === null && external !== '') write(join(path, EXTERNAL_ADMIN), forExternal)
   if (known === null) write(join(path, ADMIN), forAdmin)
@@ -100,12 +106,12 @@ export function initSecurity(dir: string, options: InitOptions): void {
   printError(notes.join(''))
 }
 
-/** Adds the URLs of the registry to the administrator's file, and returns the lines that name the services. */
+/** Adds the registry URLs to the administrator's properties file, and returns the lines to print about the services. */
 function announceServices(path: string, layouts: readonly NodeLayout[], { containers }: Topology): string {
   const urls = layouts.map((layout) => serviceUrls(readNode(path, layout), layout))
   const [registry, [console]] = [urls.flatMap((one) => one.registry).join(), urls.flatMap((one) => one.console)]
   const file = join(path, ADMIN)
-  // The host names of containers mean nothing on the machine that runs them.
+  // Skip this for containers, because their host names do not resolve on the host machine.
   if (registry !== '' && containers !== true && !readSettings(file)?.has('schema.registry.url'))
     write(file, withSettings(readText(file), { 'schema.registry.url': registry }))
   const line = (name: string, url = ''): string =>
@@ -117,7 +123,7 @@ function readNode(path: string, { id }: NodeLayout): ReadonlyMap<string, string>
   return readSettings(join(path, `${nodeName(id)}.properties`))
 }
 
-/** Writes the administrator's file again, and returns what there is to say about it. */
+/** Rewrites the administrator's properties file, and returns any note for the user. */
 function writeAdmin(file: string, fresh: string, isRenewal: boolean): string {
   const present = isRenewal && existsSync(file) ? readText(file) : null
   const next = present === null ? fresh : withCa(present, fresh)
@@ -131,13 +137,13 @@ interface NodeFile {
   readonly name: string
   readonly keys: KeyPair
   readonly fresh: string
-  /** The settings that a renewal adds to the present file. */
+  /** The settings that a certificate renewal adds to the existing file. */
   readonly added: Readonly<Record<string, string>>
   readonly isRenewal: boolean
   readonly mode: number
 }
 
-/** Writes the settings of a node, and returns what the operator has to do because of it. */
+/** Writes a node's properties file, and returns any follow-up instructions for the operator. */
 function writeNode(path: string, { name, keys, fresh, added, isRenewal, mode }: NodeFile): string {
   const file = `${name}.properties`
   const present = existsSync(join(path, file)) ? readText(join(path, file)) : null
@@ -167,14 +173,14 @@ function write(file: string, text: string, mode = OWNER_ONLY): void {
   renameSync(temporary, file)
 }
 
-/** The name, or with a number if an earlier file has it. */
+/** Returns an unused file name, appending a number to `name` if necessary. */
 function freeName(path: string, name: string): string {
   let free = name
   for (let number = 2; existsSync(join(path, free)); number++) free = `${name}.${number}`
   return free
 }
 
-/** Where the nodes of the directory are, unless an option says where they are from now on. */
+/** Returns the topology of the existing setup, unless the options specify a new one. */
 function resolveTopology({ bootstrap, external, containers }: ExistingSetup, options: Topology): Topology {
   if (options.hosts !== undefined) return { external }
   if (options.port !== undefined || options.containers !== undefined) return {}
@@ -219,9 +225,9 @@ function caIn(path: string): CertificateAuthority {
 
 interface ExistingSetup {
   readonly administrator: Administrator
-  /** The addresses of the nodes for clients. */
+  /** The bootstrap addresses for clients. */
   readonly bootstrap: string
-  /** Those for clients in another network; empty if there are none. */
+  /** The bootstrap addresses for clients in another network, or empty if there are none. */
   readonly external: string
   readonly containers: boolean
   readonly extras: Extras

@@ -8,10 +8,10 @@ interface ImportOptions extends ClusterOptions {
   readonly user?: readonly string[]
 }
 
-/** Credentials in one request. */
+/** The number of credentials per request. */
 const BATCH_SIZE = 1_000
 
-/** Adds the users that a dump of Kafka's metadata log has, with the passwords that they had there. */
+/** Imports the SCRAM users from a dump of Kafka's metadata log, keeping their passwords. */
 export async function importUsers(file: string, options: ImportOptions): Promise<void> {
   const { credentials, removed } = await readDump(file)
   const isWanted = ({ user }: { readonly user: string }): boolean => options.user?.includes(user) ?? true
@@ -24,7 +24,7 @@ export async function importUsers(file: string, options: ImportOptions): Promise
       { fix: DUMP_FIX },
     )
   await withClient(options, async (client) => {
-    // Two mechanisms of a user in one request are rejected.
+    // Send each mechanism separately, because a request may not contain two mechanisms for the same user.
     for (const all of Map.groupBy(wanted, ({ mechanism }) => mechanism).values())
       for (let from = 0; from < all.length; from += BATCH_SIZE)
         await client.admin.scram.import(all.slice(from, from + BATCH_SIZE))
@@ -36,7 +36,10 @@ export async function importUsers(file: string, options: ImportOptions): Promise
   })
 }
 
-/** An earlier import may have brought them. They are not removed, because they may be users of this cluster with the same names. */
+/**
+ * Warns about users that were removed at the source but exist here, perhaps from an earlier import. They are kept,
+ * because they could be unrelated users with the same names.
+ */
 async function warnOfRemoved({ admin }: Client, removed: DumpedUsers['removed']): Promise<void> {
   if (removed.length === 0) return
   const own = new Map((await admin.scram.list()).map(({ user, credentials }) => [user, credentials]))

@@ -15,7 +15,7 @@ interface PropertiesOptions extends ClusterOptions {
   readonly output?: string
 }
 
-/** These settings describe the cluster. Any other one could be a credential of whoever runs the command. */
+/** The settings that are safe to copy to another user's file. Any other setting could hold the caller's credentials. */
 const CLUSTER_SETTINGS = ['ssl.enabled.protocols', 'ssl.cipher.suites', 'ssl.endpoint.identification.algorithm']
 
 /** Writes the client properties of a SCRAM user, after checking that the cluster accepts them. */
@@ -39,7 +39,7 @@ export async function writeUserProperties(user: string, options: PropertiesOptio
     note("Your client certificate was not copied. If the listener requires one, add the user's ssl.keystore settings.")
   if (output === undefined) return options.json === true ? printJson(settings) : writeOut(propertyLines(settings))
   await writeFile(output, '', { mode: 0o600 })
-  // A file that existed before has kept its mode.
+  // The `mode` option above has no effect if the file already existed.
   await chmod(output, 0o600)
   await writeFile(output, propertyLines(settings))
   if (options.json === true) printJson({ user, file: output })
@@ -53,7 +53,7 @@ function clusterSettings(
 ): Record<string, string> {
   const trusted = typeof tls === 'object' ? [tls?.ca ?? []].flat().map(String).join('\n') : ''
   const certificates = trusted.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g)?.join('\n')
-  // A URL can begin with USER:PASSWORD@.
+  // Strip any USER:PASSWORD@ from the URLs.
   const registry = given['schema.registry.url']?.replaceAll(/(?<=^|,)(\s*\w+:\/\/)?(?:(?!:\/\/).)*@/g, '$1')
   return {
     'bootstrap.servers': bootstrap.join(','),

@@ -15,7 +15,10 @@ export interface AddUserOptions extends UserOptions {
 }
 
 const MECHANISMS: readonly ScramMechanism[] = ['SCRAM-SHA-256', 'SCRAM-SHA-512']
-/** Twice Kafka's minimum: each authentication takes a few milliseconds longer, and so does each password guess. */
+/**
+ * The SCRAM iteration count, twice Kafka's minimum. It slows down password guessing, at a cost of a few milliseconds
+ * per authentication.
+ */
 const ITERATIONS = 8_192
 
 /** Lists the users with their mechanisms. */
@@ -37,7 +40,8 @@ export async function addUser(user: string, options: AddUserOptions): Promise<vo
   const password = await newPassword(user, options.passwordFile)
   await withClient(options, async ({ admin }, { sasl }) => {
     const known = (await admin.scram.list()).some((one) => one.user === user)
-    // This command's own mechanism goes first: if it is interrupted while changing its own user, it can be rerun with the new password.
+    // Update the mechanism that this command logs in with first. If it is interrupted while changing its own password,
+    // it can then be rerun with the new password.
     const mechanisms = selectedMechanisms(options).toSorted(
       (a, b) => Number(b === sasl?.mechanism) - Number(a === sasl?.mechanism),
     )
@@ -48,7 +52,7 @@ export async function addUser(user: string, options: AddUserOptions): Promise<vo
   })
 }
 
-/** Removes a user, or one mechanism. */
+/** Removes a user, or only the user's credential for one mechanism. */
 export async function removeUser(user: string, options: UserOptions & ConfirmOptions): Promise<void> {
   await withClient(options, async ({ admin }, { sasl }) => {
     const credentials = (await admin.scram.list()).find((one) => one.user === user)?.credentials ?? []
@@ -72,14 +76,17 @@ export async function removeUser(user: string, options: UserOptions & ConfirmOpt
       `Clients will no longer be able to log in as ${user} with ${mechanisms.join(' or ')}. The ACLs of the user stay.`,
     ]
     if (!(await confirm(options, { question: `Remove user ${user}?`, effects }))) return
-    // The mechanism of this command last, because it may have to connect again.
+    // Remove the mechanism that this command logs in with last, because the client may need to reconnect.
     mechanisms.sort((a, b) => Number(a === sasl?.mechanism) - Number(b === sasl?.mechanism))
     await forEach(mechanisms, `${user} was removed`, (mechanism) => admin.scram.delete([{ user, mechanism }]))
     printError(`Removed ${displayName(user)}${options.mechanism === undefined ? '' : ` for ${options.mechanism}`}.\n`)
   })
 }
 
-/** One request for each mechanism, because Kafka rejects one that changes two mechanisms of a user. `done` is what a request does. */
+/**
+ * Sends one request per mechanism, because Kafka rejects a request that changes two mechanisms of a user. `done`
+ * describes the change in the error after a partial failure.
+ */
 async function forEach(
   mechanisms: readonly ScramMechanism[],
   done: string,

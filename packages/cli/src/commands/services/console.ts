@@ -19,7 +19,7 @@ interface ServeConsoleOptions extends ClusterOptions {
   /** Comma-separated URLs of connector workers. */
   readonly connect?: string
   readonly listener: string
-  /** Whether people must log in. */
+  /** Whether users must log in. */
   readonly login?: boolean
   /** A file with settings of the console itself. */
   readonly config?: string
@@ -32,7 +32,7 @@ export async function serveConsole(options: ServeConsoleOptions): Promise<void> 
   fitInto(memoryLimit(), { consoles: 1 }, log)
   const settings = serverSettings(options.config)
   const serve = await secureServe(settings, log)
-  // There is no default, because the registry of this machine may belong to another cluster.
+  // Do not default to the local registry, because it may belong to another cluster.
   const registry = namesRegistry(options) ? await registryConnection(options) : null
   const schemas = registry === null ? null : schemaRegistry(registry)
   const connectUrls = parseConnectUrls(options)

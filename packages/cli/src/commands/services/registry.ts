@@ -29,7 +29,7 @@ interface RegistryOptions extends ClusterOptions {
   readonly config?: string
 }
 
-/** Runs a schema registry beside a cluster until a signal stops it. */
+/** Runs a standalone schema registry until a signal stops it. */
 export async function registry(options: RegistryOptions): Promise<void> {
   const at = parseListener(options.listener, '127.0.0.1:8081')
   const log = processLogger({ pretty: options.json !== true })
@@ -90,7 +90,10 @@ async function start(client: Client, deps: RegistryDeps): Promise<Registry> {
   return registry
 }
 
-/** A registry that may only read still serves consumers, and producers whose schemas exist. */
+/**
+ * Whether the registry lacks read access. With read-only access it can still serve consumers, and producers whose
+ * schemas are already registered.
+ */
 function deniesReading({ missing }: AuthorizationError): boolean {
   return missing.some(({ operation }) => operation === 'read')
 }

@@ -52,9 +52,10 @@ export async function planDeletions(
   const topicPartitions = partitions.map((partition) => ({ topic, partition }))
   if (typeof before === 'object' && 'offset' in before)
     return topicPartitions.map((topicPartition) => ({ ...topicPartition, before: before.offset }))
-  // The end is read first, so that a record that comes meanwhile is kept.
+  // Read the end offsets first, so that records that arrive in the meantime are kept.
   const ends = await boundaryOffsets(admin, topicPartitions, before === 'earliest' ? 'earliest' : 'latest')
-  // Unlike `partitionOffsets`, this fails without a leader. It must not count as a partition whose records are all older.
+  // `offsetsAt` throws for a leaderless partition, unlike `partitionOffsets`. An empty result would wrongly mean that
+  // all of its records are old enough to delete.
   const found = typeof before === 'object' ? await admin.offsetsAt(topic, before.timestamp) : []
   return ends.map(({ partition, offset }) => ({ topic, partition, before: found[partition]?.offset ?? offset }))
 }

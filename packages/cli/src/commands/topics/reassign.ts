@@ -16,7 +16,7 @@ interface ReassignOptions extends ClusterOptions {
   readonly wait?: boolean
 }
 
-/** Moves partitions of a topic to other brokers, cancels such moves, or lists those in progress, of one topic or of all. */
+/** Starts, cancels or lists the reassignments of a topic. Without a topic, lists all running reassignments. */
 export async function reassign(topic: string | undefined, options: ReassignOptions): Promise<void> {
   if (options.fromFile !== undefined) return reassignFromFile(options.fromFile, topic, options)
   const { partition: named = [], brokers, cancel = false } = options
@@ -57,7 +57,7 @@ async function reassignFromFile(file: string, topic: string | undefined, options
   })
 }
 
-/** The replicas of a topic, by partition. Rejects if one of the `required` partitions does not exist. */
+/** Returns the replicas of each partition of a topic. Rejects if a `required` partition does not exist. */
 async function currentReplicas(
   { admin }: Client,
   topic: string,
@@ -74,13 +74,16 @@ async function currentReplicas(
   return partitions.map(({ replicas }) => replicas)
 }
 
-/** Reassignments need no permission to describe their topics. */
+/** Ignores a topic authorization error, because a user may reassign a topic without permission to describe it. */
 function ignoreDenial(error: unknown): readonly never[] {
   if (error instanceof KafkaError && error.code === ErrorCode.TOPIC_AUTHORIZATION_FAILED) return []
   throw error
 }
 
-/** Brokers before Kafka 4.0 do not list stopped brokers, so one that has replicas counts as registered. */
+/**
+ * Throws if a broker is not registered. Kafka before 4.0 does not list stopped brokers, so any broker that has replicas
+ * counts as registered.
+ */
 async function requireBrokers({ admin }: Client, ids: readonly number[], replicas: readonly number[]): Promise<void> {
   const { brokers } = await admin.describeCluster({ includeFenced: true })
   const known = new Set([...brokers.map(({ id }) => id), ...replicas])
@@ -91,7 +94,7 @@ async function requireBrokers({ admin }: Client, ids: readonly number[], replica
     })
 }
 
-/** Each topic is a request of its own, so all are checked before the first one moves. */
+/** Submits the reassignments. Each topic takes a separate request, so all topics are validated before any is moved. */
 async function move(
   client: Client,
   plan: ReadonlyMap<string, readonly PartitionMove[]>,
@@ -145,7 +148,7 @@ function missedText({ topic, partition, to, actual }: MissedMove): string {
   return `${topic}-${partition} was not moved to ${to.join(', ')}: ${state}.`
 }
 
-/** The brokers that the user has named are used even if they share a rack. */
+/** Warns about replicas that share a rack. The user chose these brokers explicitly, so they are used anyway. */
 async function warnOfSharedRacks({ admin }: Client, targets: readonly MoveTarget[]): Promise<void> {
   const { brokers } = await admin.describeCluster()
   const planner = new ReplicaPlanner(brokers, brokers)
@@ -212,7 +215,7 @@ async function requestedMoves(
   })
 }
 
-/** `0=4,5,6`. */
+/** Parses an assignment such as `0=4,5,6` (partition 0 on brokers 4, 5 and 6). */
 function parseAssignment(text: string): PartitionMove {
   const [partition = '', brokers = ''] = text.split('=')
   if (!text.includes('='))
@@ -251,7 +254,10 @@ function printReassignments(inProgress: readonly Reassignment[], options: Reassi
     )
 }
 
-/** Reads a file of `kafka-reassign-partitions --reassignment-json-file`. Throws `UsageError` unless every entry can be used. */
+/**
+ * Reads a file in the format of `kafka-reassign-partitions --reassignment-json-file`. Throws `UsageError` if any entry
+ * is invalid.
+ */
 function readReassignments(file: string): readonly MoveTarget[] {
   const { version = 1, partitions } = (readJson(file, FORM) ?? {}) as Record<string, unknown>
   if (version !== 1) throw new UsageError(`${file} has the unknown version ${JSON.stringify(version)}.`, FORM)

@@ -5,7 +5,10 @@ import { note, print, printJson } from '../../output.ts'
 import { rejectProtected, requireSameTopic, topicDeletionEffects } from '../../topic-effects.ts'
 import { progressLines } from '../backups/restore.ts'
 
-/** Deletes a topic after a restore point. If none can be taken, a person is asked again, and a script goes on. */
+/**
+ * Takes a restore point and deletes the topic. If the restore point fails, an interactive user is asked again, while a
+ * script proceeds.
+ */
 export async function deleteTopic(name: string, options: ClusterOptions & ConfirmOptions): Promise<void> {
   await withClient(options, async (client) => {
     const { admin } = client
@@ -20,7 +23,7 @@ export async function deleteTopic(name: string, options: ClusterOptions & Confir
   })
 }
 
-/** `confirmed` is the topic that a person has agreed to delete, or null if nobody was asked. */
+/** `confirmed` is the topic that the user agreed to delete, or null if there was no prompt. */
 async function deleteWithPoint(admin: Admin, name: string, confirmed: TopicMetadata | null): Promise<void> {
   const request = { onProgress: progressLines(), ...(confirmed !== null && { topicId: confirmed.topicId }) }
   const { problem, hasBucket } = await admin.backUpAndDeleteTopic(name, request)

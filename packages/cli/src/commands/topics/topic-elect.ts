@@ -11,7 +11,10 @@ interface ElectOptions extends ClusterOptions, ConfirmOptions {
   readonly unclean?: boolean
 }
 
-/** Elects the preferred leaders of a topic or of all, or with `unclean` any replica for partitions that have no leader. */
+/**
+ * Elects the preferred leaders of one topic or of all topics. With `unclean`, elects any replica for leaderless
+ * partitions.
+ */
 export async function electLeaders(topic: string | undefined, options: ElectOptions): Promise<void> {
   const { partition: chosen, unclean = false } = options
   if (topic === undefined && (unclean || chosen !== undefined))

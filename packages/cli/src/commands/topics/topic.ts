@@ -118,7 +118,7 @@ export async function describeTopic(name: string | undefined, options: ClusterOp
   })
 }
 
-/** A tiered partition, as its leader reports it. What is unknown is null. */
+/** The tiered storage state of a partition, as its leader reports it. Unknown values are null. */
 interface Tiers {
   readonly earliestLocal: number | null
   readonly localBytes: number | null
@@ -164,7 +164,7 @@ function printTiers(tiers: readonly Tiers[]): void {
 
 type Partition = TopicMetadata['partitions'][number]
 
-/** Adds the offsets of a partition; null if it has no leader or the leader does not respond. */
+/** Adds a partition's offsets, which are null if it has no leader or the leader does not respond. */
 async function withOffsets(
   client: Client,
   topic: string,
@@ -190,17 +190,18 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
     )
   const hasSettings = Object.keys(changes).length > 0
   await withClient(options, async ({ admin }) => {
-    // These are several requests, so all are checked before the first one changes anything.
+    // The change takes several requests, so validate all of them before applying any.
     let preview = await previewChanges(admin, { type: 'topic', name }, changes)
-    // A change of settings alone needs no permission to describe the topic.
+    // Describe the topic only if necessary, so that changing just its settings does not require the Describe
+    // permission.
     const before = (partitions ?? factor) === undefined ? [] : (await admin.describeTopic(name)).partitions
     if (factor !== undefined) await checkFactor(admin, name, { factor, minInSync: changes['min.insync.replicas'] })
     if (partitions !== undefined && hasSettings) await admin.alterTopicConfigs(name, changes, { validateOnly: true })
     const effects = () => alterationEffects(admin, name, options)
     if (!(await confirm(options, { question: `Change topic ${name}?`, effects }))) return
-    // If a command was interrupted between the two, rerunning it does the rest.
+    // Skip this step if the partition count already matches, so that an interrupted command can be rerun.
     const grows = partitions !== undefined && before.length !== partitions
-    // New partitions first, because a quota or a missing broker can still prevent them.
+    // Add the partitions before changing settings, because a quota or a missing broker can still make this step fail.
     if (grows) {
       await admin.createPartitions(name, partitions, { validateOnly: true })
       note('The partition count cannot be reduced later. Keys may now map to different partitions.')
@@ -231,7 +232,7 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
   })
 }
 
-/** Checks a change, and says what it would lose. */
+/** Validates a change to a topic, and describes what would be lost. */
 async function alterationEffects(
   admin: Client['admin'],
   name: string,
@@ -241,14 +242,17 @@ async function alterationEffects(
   const changes = parseChanges(options)
   if (Object.keys(changes).length > 0) await admin.alterTopicConfigs(name, changes, { validateOnly: true })
   const risks = await describeTopicRisks(admin, name, { changes, partitions }).catch((error: unknown) => {
-    // A change of settings needs no permission to describe the topic.
+    // A user may change a topic's settings without permission to describe it, so a denial is not fatal.
     if (!isAuthorizationError(error)) throw error
     return ['the effects are unknown, because this user may not describe it']
   })
   return risks.map((risk) => `Topic ${name}: ${risk}.`)
 }
 
-/** Reassigns a topic and the companions that hold its records. Resolves with the moves of the topic itself. */
+/**
+ * Changes the replication factor of a topic and its companion topics, such as its schedule. Returns only the main
+ * topic's moves.
+ */
 async function changeFactor(
   admin: Client['admin'],
   name: string,
@@ -271,7 +275,7 @@ function already({ partitions, replicationFactor }: AlterOptions): string {
   return texts.join(' and ')
 }
 
-/** Throws if there are too few brokers, or if nobody could write to the topic with so few replicas. */
+/** Throws if there are too few brokers, or if the factor is below `min.insync.replicas` and would block writes. */
 async function checkFactor(
   admin: Client['admin'],
   topic: string,
@@ -280,7 +284,7 @@ async function checkFactor(
   const view = await viewCluster(admin)
   newReplicas(view, topic, factor)
   const [running] = view.brokers.filter(({ isRunning }) => isRunning)
-  // Without a setting of its own the topic has that of the brokers.
+  // If the topic's override is being removed, the broker default applies.
   const isRemoved = minInSync === null && running !== undefined
   const settings = isRemoved ? await admin.brokerConfigs(running.id) : await admin.topicConfigs(topic)
   const present = settings.find(({ name }) => name === 'min.insync.replicas')?.value

@@ -2,7 +2,7 @@ import type { ClusterOptions } from '../../connect.ts'
 import { withClient } from '../../connect.ts'
 import { printError, printJson, printTable } from '../../output.ts'
 
-/** Lists partitions without a leader, which cannot be written or read, of one topic or of all. */
+/** Lists the leaderless partitions of one topic or of all topics. */
 export async function unavailablePartitions(name: string | undefined, options: ClusterOptions): Promise<void> {
   await withClient(options, async ({ admin }) => {
     const topics = name === undefined ? await admin.listTopics() : [await admin.describeTopic(name)]
